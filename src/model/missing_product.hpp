@@ -20,7 +20,7 @@ inline std::unexpected<Error> missing_product(std::string_view subject, std::str
       ErrorCode::unsupported, "missing-product",
       fmt::format("{0} needs the product `{1}`, which this build of Varve lacks; add {1} to "
                   "the arguments of scripts/quickstart, or to VARVE_COMPONENTS, and build "
-                  "again",
+                  "again; pip needs --force-reinstall --no-cache-dir for that",
                   subject, product),
       path);
 }

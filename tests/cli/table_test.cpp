@@ -39,7 +39,8 @@ TEST(CommandTable, OrdinaryHelpLeavesOutTheLowLevelCommands) {
   for (const std::string name : {"feed", "job", "append", "state", "verify", "repair", "backup"}) {
     EXPECT_THAT(help, HasSubstr("\n  " + name + " "));
   }
-  for (const std::string name : {"salvage", "recover", "seal", "explain", "torture", "man"}) {
+  for (const std::string name :
+       {"restore", "salvage", "recover", "seal", "explain", "torture", "man"}) {
     EXPECT_THAT(help, testing::Not(HasSubstr("\n  " + name + " ")));
   }
   EXPECT_THAT(help, HasSubstr("`varve --help-all`"));

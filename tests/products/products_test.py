@@ -72,6 +72,7 @@ class Products(unittest.TestCase):
         said = done.stdout + done.stderr
         self.assertEqual(done.returncode, UNKNOWN, said)
         self.assertIn(f"needs the product `{product}`", " ".join(said.split()))
+        self.assertIn("--force-reinstall --no-cache-dir", " ".join(said.split()))
         self.assertNotIn("damaged", said)
 
     def demonstrate(self, product):
@@ -90,7 +91,7 @@ class Products(unittest.TestCase):
         self.assertIn("Hello, Ada\n", self.demonstrate("queue"))
 
     def test_the_feed_fills_a_database_and_repairs(self):
-        self.demonstrate("feed")
+        self.assertIn("sunny\n", self.demonstrate("feed"))
         self.assertTrue((self.work / "demo.db").exists())
 
     def test_another_products_store_is_refused_and_left_alone(self):
@@ -178,6 +179,30 @@ class Products(unittest.TestCase):
         self.assertNotIn("varve feed URL", text)
         refusal = self.run_in("queue", "varve", "cat", "x", "--did", "y").stderr
         self.assertIn("lacks the products log, documents, feed", refusal)
+
+    def test_a_commands_examples_name_no_other_products_store(self):
+        names = {
+            "log": r"\boutbox\b| log/",
+            "documents": "kladde",
+            "queue": r"\bjobs\b|\btay\b",
+            "feed": r"\bjss\b|\barchive\b",
+        }
+        for own in FORMATS:
+            foreign = "|".join(names[other] for other in FORMATS if other != own)
+            for verb in ("init", "append", "cat", "get", "verify", "backup", "repair", "salvage"):
+                text = self.run_in(own, "varve", verb, "--help").stdout
+                examples = text[: text.index(f"varve {verb} [OPTIONS]")]
+                with self.subTest(own=own, verb=verb):
+                    self.assertNotRegex(examples, foreign)
+                    self.assertTrue(examples or verb == "get")
+
+    def test_a_queue_names_the_store_that_is_in_its_way(self):
+        self.make_stores()
+        before = contents(self.work)
+        for other in ("log", "feed"):
+            done = self.run_in("queue", "varve", "job", "serve", other, "--create")
+            self.assertIn(f"a store of the product `{other}`", done.stderr)
+        self.assertEqual(contents(self.work), before)
 
     def test_the_python_module_names_the_product_to_add(self):
         self.make_stores()

@@ -142,9 +142,9 @@ std::vector<HelpSection> help_sections() {
       {"Keep and query a Bluesky feed", "feed record sql export index serve mirror"},
       {"Run a job queue", "job"},
       {"Write and read a log or a document", "init append cat follow get state compact"},
-      {"Check and repair", "info verify repair gaps backup restore"},
+      {"Check and repair", "info verify repair gaps backup"},
       {"Work with a format's parts", "plan seal convert", true},
-      {"Repair by hand", "recover salvage", true},
+      {"Repair by hand", "restore recover salvage", true},
       {"Inspect in detail", "stats map explain diff torture", true}};
   std::vector<HelpSection> sections;
   std::vector<const Command*> others(commands().begin(), commands().end());
@@ -230,8 +230,8 @@ std::string program_help(std::span<const Format* const> formats, HelpDetail deta
 
 std::string command_help(const Command& command, std::span<const Format* const> formats,
                          HelpDetail detail, const Style& style, std::size_t width) {
-  std::string out = example_lines(command.examples, style, width);
-  out += '\n' + usage_line(command) + "\n\n";
+  std::string out = example_lines(examples_of(command, formats), style, width);
+  out += (out.empty() ? "" : "\n") + usage_line(command) + "\n\n";
   out += paragraphs(full_description(command) + "\n\n" + manual_paragraph(), width);
   Table operands(2);
   for (const Operand& operand : command.operands) {

@@ -66,7 +66,7 @@ std::string exit_status() {
 }
 
 std::string examples_section(std::span<const Example> examples) {
-  std::string out = ".SH EXAMPLES\n";
+  std::string out = examples.empty() ? "" : ".SH EXAMPLES\n";
   for (const Example& example : examples) {
     out += fmt::format(".TP\n.B varve {}\n{}\n", roff(example.arguments), roff(example.says));
   }
@@ -112,7 +112,7 @@ std::string command_man_page(const Command& command, std::span<const Format* con
   for (const Option& option : listed_options_of(command, formats)) {
     out += tagged(trimmed(option_heading(option)), option_text(option));
   }
-  out += examples_section(command.examples) + exit_status();
+  out += examples_section(examples_of(command, formats)) + exit_status();
   return out + ".SH SEE ALSO\n.BR varve (1)\n" +
          roff_paragraphs(
              "The manual is in share/doc/varve/docs under the prefix of the installation.");

@@ -236,7 +236,7 @@ const Registration k_append({
     .name = "append",
     .group = Group::write,
     .order = 2,
-    .summary = "append JSON records from files or stdin",
+    .summary = "append lines of text or JSON records from files or stdin",
     .description =
         "Reads JSON objects in the shape that `varve cat` prints and appends them. Derived keys "
         "and `at` are ignored. The input may be JSON Lines, pretty-printed objects or an array; "

@@ -103,6 +103,9 @@ def web(spot):
 
 
 def bucket(spot):
+    # Debian 12's rclone answers this with the help of `serve`, and exits with 0.
+    if "--auth-key" not in subprocess.getoutput("rclone serve s3 --help"):
+        raise Absent("there is no rclone with `serve s3`")
     # rclone hashes the whole file for the ETag of each request, and a log's files are large.
     url = rclone(spot, "s3", "--auth-key", "reader,secret-key", "--etag-hash",
                  "" if spot.kind == "log" else "MD5")

@@ -3,110 +3,62 @@
 
 #include <algorithm>
 #include <array>
-#include <cstring>
-#include <memory>
+#include <span>
+#include <string>
+#include <unordered_map>
 
 #include "base/bytes.hpp"
-#include "base/text_coding.hpp"
 #include "query/module/bytecode.hpp"
+#include "query/module/group_counts.hpp"
 
 namespace varve::query {
 
 namespace {
 
-// More than this is counted row by row, with SQLite's sorter, which spills to disk.
-constexpr std::size_t k_most_bytes = std::size_t{256} << 20;
-constexpr std::size_t k_node_bytes = 96;  // about what a counted value takes besides its text
-// From this many rows on there must be four for three values.
-constexpr std::uint64_t k_rows_to_judge = 500'000;
-
-// A key is the values of the columns one after another, so that keys are ordered as their values:
-// null is 00 00; a text ends with 00 01, and a zero byte in it becomes 00 02.
-constexpr std::string_view k_null{"\0\0", 2};
-constexpr std::string_view k_end{"\0\1", 2};
-constexpr std::string_view k_zero{"\0\2", 2};
-
-void append_value(std::string& key, std::string_view value) {
-  for (;;) {
-    const std::size_t zero = value.find('\0');
-    key += value.substr(0, zero);
-    if (zero == value.npos) {
-      break;
-    }
-    key += k_zero;
-    value.remove_prefix(zero + 1);
-  }
-  key += k_end;
-}
-
-CountedValues values_of(std::string_view key) {
-  CountedValues values;
-  while (!key.empty()) {
-    if (key.starts_with(k_null)) {
-      values.emplace_back();
-      key.remove_prefix(k_null.size());
-      continue;
-    }
-    std::string value;
-    for (std::size_t zero = key.find('\0');; zero = key.find('\0')) {
-      value += key.substr(0, zero);
-      const bool ended = key[zero + 1] == k_end[1];
-      key.remove_prefix(zero + 2);
-      if (ended) {
-        break;
-      }
-      value += '\0';
-    }
-    values.emplace_back(std::move(value));
-  }
-  return values;
-}
-
-void append_count(std::string& out, std::string_view key, std::uint64_t count) {
-  const auto size = static_cast<std::uint32_t>(key.size());
-  out.append(reinterpret_cast<const char*>(&count), sizeof count);
-  out.append(reinterpret_cast<const char*>(&size), sizeof size);
-  out += key;
-}
-void append_count_of(std::string& out, std::string_view value, std::uint64_t count) {
-  std::string key;
-  append_value(key, value);
-  append_count(out, key, count);
-}
+// Counting a batch pays if it has few values, or several rows per value.
+constexpr std::size_t k_few_values = 64;
+constexpr std::size_t k_min_rows_per_value = 4;
+constexpr int k_batches_between_attempts = 31;
+// Batch::mapped is either this, or an array of CountedRow.
+constexpr std::string_view k_uncounted = "-";
 
 // The codes of a dictionary column.
 template <class Code>
-void count_codes(const Column& column, std::size_t rows, std::string& out) {
-  std::vector<std::uint64_t> counts(column.dictionary->size());
+std::vector<CountedRow> count_codes(const Column& column, std::size_t rows) {
+  std::vector<CountedRow> counts(column.dictionary->size());
   const auto* codes = static_cast<const Code*>(column.values);
-  for (std::size_t row = 0; row < rows; ++row) {
-    ++counts[codes[row]];
+  for (std::size_t row = rows; row-- > 0;) {
+    CountedRow& counted = counts[codes[row]];
+    counted = {row, counted.count + 1};
   }
-  for (std::size_t code = 0; code < counts.size(); ++code) {
-    if (counts[code] != 0) {
-      append_count_of(out, column.dictionary->at(code), counts[code]);
-    }
-  }
+  std::erase_if(counts, [](const CountedRow& counted) { return counted.count == 0; });
+  std::ranges::sort(counts, {}, &CountedRow::row);
+  return counts;
 }
 
 // Counters of texts, with those used last at hand: most columns have few values.
 class TextCounters {
  public:
-  void count(std::string_view text) {
+  void count(std::string_view text, std::size_t row) {
     Recent& recent = recent_[slot_of(text)];
-    if (recent.counter == nullptr || recent.text != text) {
-      recent = {text, &counts_[text]};
+    if (recent.place == k_no_place || recent.text != text) {
+      recent = {text, places_.try_emplace(text, counts.size()).first->second};
+      if (recent.place == counts.size()) {
+        counts.push_back({row, 0});
+      }
     }
-    ++*recent.counter;
+    ++counts[recent.place].count;
   }
-  const std::unordered_map<std::string_view, std::uint64_t>& all() const { return counts_; }
+
+  std::vector<CountedRow> counts;
 
  private:
+  static constexpr std::size_t k_no_place = SIZE_MAX;
+  static constexpr unsigned k_slot_bits = 8;
   struct Recent {
     std::string_view text;
-    std::uint64_t* counter = nullptr;
+    std::size_t place = k_no_place;  // in `counts`
   };
-  static constexpr unsigned k_slot_bits = 8;
 
   static std::size_t slot_of(std::string_view text) {
     std::uint64_t end = 0;
@@ -116,43 +68,50 @@ class TextCounters {
   }
 
   std::array<Recent, std::size_t{1} << k_slot_bits> recent_;
-  std::unordered_map<std::string_view, std::uint64_t> counts_;
+  std::unordered_map<std::string_view, std::size_t> places_;
 };
 
-void count_texts(const Column& column, std::size_t rows, std::string& out) {
+std::vector<CountedRow> count_texts(const Column& column, std::size_t rows) {
   TextCounters counters;
   for (std::size_t row = 0; row < rows; ++row) {
-    counters.count(column.bytes(row));
+    counters.count(column.bytes(row), row);
   }
-  for (const auto& [value, count] : counters.all()) {
-    append_count_of(out, value, count);
-  }
+  return std::move(counters.counts);
 }
 
 // Of several columns, or of one with nulls.
-void count_keys(const Batch& batch, const std::vector<std::size_t>& columns, std::string& out) {
+std::vector<CountedRow> count_keys(const Batch& batch, std::span<const OrderTerm> columns) {
   // All keys, so that the counters may refer to them.
   std::string keys;
   std::vector<std::size_t> ends;
   for (std::size_t row = 0; row < batch.rows; ++row) {
-    for (const std::size_t at : columns) {
-      const Column& column = batch.columns[at];
-      if (column.layout == Column::Layout::absent || column.is_null(row)) {
-        keys += k_null;
-      } else {
-        append_value(keys, column.bytes(row));
-      }
-    }
+    append_group_key(keys, batch, row, columns);
     ends.push_back(keys.size());
   }
   TextCounters counters;
-  std::size_t begin = 0;
-  for (const std::size_t end : ends) {
-    counters.count(std::string_view(keys).substr(begin, end - begin));
-    begin = end;
+  for (std::size_t row = 0, begin = 0; row < batch.rows; begin = ends[row++]) {
+    counters.count(std::string_view(keys).substr(begin, ends[row] - begin), row);
   }
-  for (const auto& [key, count] : counters.all()) {
-    append_count(out, key, count);
+  return std::move(counters.counts);
+}
+
+std::vector<CountedRow> count_rows(const Batch& batch, std::span<const OrderTerm> columns) {
+  if (columns.empty()) {
+    return {{0, static_cast<std::int64_t>(batch.rows)}};
+  }
+  const Column& column = batch.columns[columns.front().column];
+  if (columns.size() > 1 || column.validity != nullptr) {
+    return count_keys(batch, columns);
+  }
+  switch (column.layout) {
+    case Column::Layout::dictionary8:
+      return count_codes<std::uint8_t>(column, batch.rows);
+    case Column::Layout::dictionary32:
+      return count_codes<std::uint32_t>(column, batch.rows);
+    case Column::Layout::variable:
+      return count_texts(column, batch.rows);
+    default:
+      return count_keys(batch, columns);
   }
 }
 
@@ -169,71 +128,33 @@ bool belongs_to_counting(std::string_view opcode) {
 }  // namespace
 
 void CountMapper::map(Batch& batch) const {
-  batch.mapped.clear();
-  if (columns_.empty()) {
-    append_count(batch.mapped, {}, batch.rows);
+  batch.mapped = k_uncounted;
+  if (batch.rows == 0 || (uncounted_batches_ > 0 && uncounted_batches_-- > 0)) {
     return;
   }
-  const Column& column = batch.columns[columns_.front()];
-  if (columns_.size() > 1 || column.validity != nullptr) {
-    count_keys(batch, columns_, batch.mapped);
-    return;
+  const std::vector<CountedRow> counts = count_rows(batch, columns_);
+  if (counts.size() > k_few_values && counts.size() * k_min_rows_per_value > batch.rows) {
+    uncounted_batches_ = k_batches_between_attempts;
   }
-  switch (column.layout) {
-    case Column::Layout::dictionary8:
-      count_codes<std::uint8_t>(column, batch.rows, batch.mapped);
-      break;
-    case Column::Layout::dictionary32:
-      count_codes<std::uint32_t>(column, batch.rows, batch.mapped);
-      break;
-    case Column::Layout::variable:
-      count_texts(column, batch.rows, batch.mapped);
-      break;
-    default:
-      count_keys(batch, columns_, batch.mapped);
-      break;
-  }
+  batch.mapped = base::as_text(std::as_bytes(std::span(counts)));
 }
 
-bool RowCounts::add(const Batch& batch) {
-  std::string_view rest = batch.mapped;
-  while (!rest.empty()) {
-    std::uint64_t count = 0;
-    std::uint32_t size = 0;
-    std::memcpy(&count, rest.data(), sizeof count);
-    std::memcpy(&size, rest.data() + sizeof count, sizeof size);
-    const std::string_view key = rest.substr(sizeof count + sizeof size, size);
-    rest.remove_prefix(sizeof count + sizeof size + size);
-    auto at = counts_.find(key);
-    if (at == counts_.end()) {
-      bytes_ += key.size() + k_node_bytes;
-      // The marks between values are ASCII.
-      if (bytes_ > k_most_bytes || !base::is_utf8(key)) {
-        return false;
-      }
-      at = counts_.emplace(key, 0).first;
+std::vector<CountedRow> CountMapper::counts_of(const Batch& batch) {
+  if (batch.mapped == k_uncounted) {
+    std::vector<CountedRow> rows(batch.rows);
+    for (std::size_t row = 0; row < batch.rows; ++row) {
+      rows[row] = {row, 1};
     }
-    at->second += static_cast<std::int64_t>(count);
+    return rows;
   }
-  rows_ += batch.rows;
-  return rows_ < k_rows_to_judge || counts_.size() <= rows_ / 4 * 3;
+  std::vector<CountedRow> counts(batch.mapped.size() / sizeof(CountedRow));
+  base::copy_bytes(counts.data(), batch.mapped.data(), batch.mapped.size());
+  return counts;
 }
 
-std::vector<std::pair<CountedValues, std::int64_t>> RowCounts::take() {
-  std::vector<std::pair<std::string_view, std::int64_t>> sorted(counts_.begin(), counts_.end());
-  std::ranges::sort(sorted);
-  std::vector<std::pair<CountedValues, std::int64_t>> out;
-  out.reserve(sorted.size());
-  for (const auto& [key, count] : sorted) {
-    out.emplace_back(values_of(key), count);
-  }
-  counts_.clear();
-  return out;
-}
-
-std::optional<std::vector<std::size_t>> counted_columns(const TableShape& shape,
-                                                        const ScanPlan& plan) {
-  std::vector<std::size_t> columns = plan.ordered_by;
+std::optional<std::vector<OrderTerm>> counted_columns(const TableShape& shape,
+                                                      const ScanPlan& plan) {
+  std::vector<OrderTerm> columns = plan.ordered_by;
   for (std::size_t i = 0; i < 64; ++i) {
     if ((plan.columns_used >> i & 1) == 0) {
       continue;
@@ -242,9 +163,15 @@ std::optional<std::vector<std::size_t>> counted_columns(const TableShape& shape,
         shape.schema->fields[i].type != ColumnType::text) {
       return std::nullopt;
     }
-    if (std::ranges::find(columns, i) == columns.end()) {
-      columns.push_back(i);
+    if (std::ranges::count(columns, i, &OrderTerm::column) != 0) {
+      continue;
     }
+    const bool is_filter = shape.columns[i].pushdown != Pushdown::nothing &&
+                           std::ranges::count(plan.constraints, i, &Constraint::column) != 0;
+    if (!plan.ordered_by.empty() && !shape.schema->fields[i].repeated_text && !is_filter) {
+      return std::nullopt;
+    }
+    columns.push_back({i});
   }
   return columns;
 }

@@ -305,8 +305,8 @@ std::string ScanPlan::text() const {
     out += ';' + std::to_string(constraint.column) + static_cast<char>(constraint.op) +
            (constraint.literal ? '!' : '?');
   }
-  for (const std::size_t column : ordered_by) {
-    out += '#' + std::to_string(column);
+  for (const OrderTerm& term : ordered_by) {
+    out += '#' + std::to_string(term.column) + (term.descends ? '-' : '+');
   }
   return out;
 }
@@ -326,7 +326,9 @@ ScanPlan ScanPlan::parse(std::string_view text) {
     plan.constraints.push_back(constraint);
   }
   while (at != end && *at == '#') {
-    at = std::from_chars(at + 1, end, plan.ordered_by.emplace_back()).ptr;
+    OrderTerm& term = plan.ordered_by.emplace_back();
+    at = std::from_chars(at + 1, end, term.column).ptr;
+    term.descends = *at++ == '-';
   }
   return plan;
 }

@@ -38,12 +38,17 @@ struct Constraint {
   bool literal = false;  // otherwise the value may differ between the scans of one loop
 };
 
+struct OrderTerm {
+  std::size_t column = 0;
+  bool descends = false;
+};
+
 // What xBestIndex tells xFilter: which columns are used, and what each argument is.
 struct ScanPlan {
   sqlite3_uint64 columns_used = 0;  // SQLite's mask: bit 63 stands for all columns from the 64th on
   std::vector<Constraint> constraints;
   // What the rows are ordered by.
-  std::vector<std::size_t> ordered_by;
+  std::vector<OrderTerm> ordered_by;
   int direction = 0;  // 1 or -1 if the rows must ascend or descend by TableShape::order
   std::uint64_t expected_rows = 0;  // as in TableRequest
   std::string text() const;

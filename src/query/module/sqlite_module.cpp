@@ -209,19 +209,22 @@ double share_of(Operator op, const TableColumn& column) {
 // of a GROUP BY in order, which makes it one pass. Adds the columns to the plan.
 bool orders_groups(Table& table, sqlite3_index_info* info, ScanPlan& plan) {
 #if SQLITE_VERSION_NUMBER >= 3038000
-  if (!table.observer().row_weight || info->nOrderBy == 0 || sqlite3_vtab_distinct(info) != 1 ||
-      !counted_columns(table.shape(), plan)) {
+  if (!table.observer().row_weight || info->nOrderBy == 0 || sqlite3_vtab_distinct(info) > 1) {
     return false;
   }
-  std::vector<std::size_t> grouped;
+  ScanPlan grouped = plan;
   for (int i = 0; i < info->nOrderBy; ++i) {
     const int column = info->aOrderBy[i].iColumn;
-    if (column < 0 || (plan.columns_used >> column & 1) == 0 || info->aOrderBy[i].desc != 0) {
+    if (column < 0 || column >= 64 || (plan.columns_used >> column & 1) == 0) {
       return false;
     }
-    grouped.push_back(static_cast<std::size_t>(column));
+    // SQLite gives the terms of a GROUP BY the directions of an ORDER BY with as many terms.
+    grouped.ordered_by.push_back({static_cast<std::size_t>(column), info->aOrderBy[i].desc != 0});
   }
-  plan.ordered_by = std::move(grouped);
+  if (!counted_columns(table.shape(), grouped)) {
+    return false;
+  }
+  plan = std::move(grouped);
   return true;
 #else
   (void)table, (void)info, (void)plan;

@@ -45,9 +45,7 @@ class TableObserver {
   // Set by the tables.
   Verdict verdict = Verdict::clean;  // the worst of the scans that came to their end
   std::optional<Error> error;        // what a scan failed with; the query fails too
-  // There are more values than a counting table holds: the query fails and must be run without.
-  bool too_many_values = false;
-  TableShapes shapes;  // of the tables that have this observer
+  TableShapes shapes;                // of the tables that have this observer
   // Each cursor has a share of it while it scans without a filter.
   std::shared_ptr<const void> open_scans = std::make_shared<char>();
 };

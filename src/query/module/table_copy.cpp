@@ -31,26 +31,6 @@ const char* comparison_text(Operator op) {
 
 }  // namespace
 
-Result<void> TableCopy::check(int code) const {
-  if (code == SQLITE_OK || code == SQLITE_ROW || code == SQLITE_DONE) {
-    return {};
-  }
-  return fail(ErrorCode::io, "scratch",
-              fmt::format("cannot keep a temporary copy of a joined table ({}); choose another "
-                          "directory with --scratch-dir or TMPDIR",
-                          sqlite3_errmsg(database_.get())));
-}
-
-Result<Statement> TableCopy::prepare(const std::string& text) const {
-  sqlite3_stmt* statement = nullptr;
-  VARVE_TRY(check(sqlite3_prepare_v2(database_.get(), text.c_str(), -1, &statement, nullptr)));
-  return Statement(statement);
-}
-
-Result<void> TableCopy::execute(const std::string& text) const {
-  return check(sqlite3_exec(database_.get(), text.c_str(), nullptr, nullptr, nullptr));
-}
-
 bool TableCopy::is_number(std::size_t column) const {
   return model::width_of(shape_.columns[column].type) != 0;
 }
@@ -64,11 +44,7 @@ std::string TableCopy::key_of(std::size_t column) const {
 
 Result<void> TableCopy::begin(std::uint64_t memory_bytes, Cell cell) {
   cell_ = std::move(cell);
-  sqlite3* opened = nullptr;
-  const int code = sqlite3_open_v2(
-      "", &opened, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, nullptr);
-  database_.reset(opened);
-  VARVE_TRY(check(code));
+  VARVE_TRY(database_.open(memory_bytes));
   const auto call_cell = [](sqlite3_context* result, int, sqlite3_value** column) {
     try {
       (*static_cast<Cell*>(sqlite3_user_data(result)))(
@@ -77,8 +53,8 @@ Result<void> TableCopy::begin(std::uint64_t memory_bytes, Cell cell) {
       sqlite3_result_error_nomem(result);
     }
   };
-  VARVE_TRY(check(sqlite3_create_function(opened, "cell", 1, SQLITE_UTF8, &cell_, call_cell,
-                                          nullptr, nullptr)));
+  VARVE_TRY(database_.check(sqlite3_create_function(database_.get(), "cell", 1, SQLITE_UTF8, &cell_,
+                                                    call_cell, nullptr, nullptr)));
   std::string names = "id integer primary key";
   std::string cells = "null";
   places_.resize(shape_.columns.size());
@@ -91,16 +67,14 @@ Result<void> TableCopy::begin(std::uint64_t memory_bytes, Cell cell) {
       cells += fmt::format(", cell({})", i);
     }
   }
-  VARVE_TRY(execute(
-      fmt::format("pragma journal_mode = off; pragma cache_size = -{}; begin; create table t({})",
-                  std::min<std::uint64_t>(memory_bytes / 1024, INT32_MAX), names)));
-  VARVE_ASSIGN(insert_, prepare("insert into t values (" + cells + ")"));
+  VARVE_TRY(database_.execute("create table t(" + names + ")"));
+  VARVE_ASSIGN(insert_, database_.prepare("insert into t values (" + cells + ")"));
   return {};
 }
 
 Result<void> TableCopy::add_row() {
   sqlite3_step(insert_.get());
-  return check(sqlite3_reset(insert_.get()));
+  return database_.check(sqlite3_reset(insert_.get()));
 }
 
 Result<void> TableCopy::build_index() {
@@ -118,7 +92,8 @@ Result<void> TableCopy::build_index() {
   }
   const std::string key = equal + (plan_.direction != 0 ? "," + key_of(*shape_.order) : ranged);
   indexed_ = !key.empty();
-  return indexed_ ? execute("create index i on t(" + key.substr(1) + ")") : Result<void>();
+  return indexed_ ? database_.execute("create index i on t(" + key.substr(1) + ")")
+                  : Result<void>();
 }
 
 Result<void> TableCopy::find(sqlite3_value** values) {
@@ -142,13 +117,13 @@ Result<void> TableCopy::find(sqlite3_value** values) {
     if (plan_.direction != 0) {
       text += " order by " + key_of(*shape_.order) + (plan_.direction < 0 ? " desc" : "");
     }
-    VARVE_ASSIGN(select, prepare(text));
+    VARVE_ASSIGN(select, database_.prepare(text));
   }
   found_ = select.get();
   sqlite3_reset(found_);
   for (std::size_t i = 0; i < applied.size(); ++i) {
     if (applied[i]) {
-      VARVE_TRY(check(sqlite3_bind_value(found_, static_cast<int>(i + 1), values[i])));
+      VARVE_TRY(database_.check(sqlite3_bind_value(found_, static_cast<int>(i + 1), values[i])));
     }
   }
   return {};
@@ -156,7 +131,7 @@ Result<void> TableCopy::find(sqlite3_value** values) {
 
 Result<bool> TableCopy::next() {
   const int code = sqlite3_step(found_);
-  VARVE_TRY(check(code));
+  VARVE_TRY(database_.check(code));
   return code == SQLITE_ROW;
 }
 

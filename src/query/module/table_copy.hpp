@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // An indexed copy of the rows that one loop of a statement would otherwise scan again and again.
-// It is a temporary SQLite database, which moves to an unnamed file when it outgrows its cache.
 #pragma once
 
 #include <functional>
 #include <map>
 
 #include "query/module/constraint.hpp"
+#include "query/module/scratch_database.hpp"
 
 namespace varve::query {
 
@@ -31,13 +31,6 @@ class TableCopy {
   sqlite3_int64 row_id() const { return sqlite3_column_int64(found_, 0); }
 
  private:
-  struct CloseDatabase {
-    void operator()(sqlite3* database) const { sqlite3_close_v2(database); }
-  };
-
-  Result<void> check(int code) const;
-  Result<Statement> prepare(const std::string& text) const;
-  Result<void> execute(const std::string& text) const;
   bool is_number(std::size_t column) const;
   std::string key_of(std::size_t column) const;
 
@@ -47,7 +40,7 @@ class TableCopy {
   Cell cell_;
   std::vector<int> places_;  // by column of the table: its place in a found row
   bool indexed_ = false;
-  std::unique_ptr<sqlite3, CloseDatabase> database_;
+  ScratchDatabase database_{"a temporary copy of a joined table"};
   Statement insert_;
   std::map<std::vector<bool>, Statement> selects_;  // by the conditions that they apply
   sqlite3_stmt* found_ = nullptr;

@@ -100,6 +100,8 @@ Result<void> Cursor::start_loop(int plan_number, const char* plan_text, sqlite3_
   table_.unused_cursor_ = nullptr;
   stream_.reset();
   open_scan_.reset();
+  counter_.reset();
+  groups_.reset();
   copy_ = nullptr;
   Loop& loop = loops_[plan_number];
   if (loop.scans++ == 0) {
@@ -218,17 +220,17 @@ Result<void> Cursor::start_scan(const ScanPlan& plan, sqlite3_value** values) {
     VARVE_ASSIGN(view_, table_.tables().view());
   }
   auto counted = counted_columns(table_.shape(), plan);
-  counting_ = table_.observer().row_weight.has_value() && counted;
-  if (counting_) {
-    counted_ = *std::move(counted);
-    return fetch_counts(*std::move(request));
+  if (table_.observer().row_weight && counted) {
+    counter_ = std::make_unique<CountMapper>(*counted);
+    request->mapper = counter_.get();
+    request->keyed = false;
   }
   lines_wanted_ = table_.shape().columns.back().is_line && request->columns.back();
   VARVE_ASSIGN(stream_, table_.tables().start(view_, table_.kind(), *request));
   // A scan with a filter may have only one row.
   open_scan_ = request->predicate.terms.empty() ? table_.observer().open_scans : nullptr;
   at_end_ = false;
-  return fetch();
+  return plan.ordered_by.empty() ? fetch() : fetch_groups(*std::move(counted));
 }
 
 Result<void> Cursor::note(const ScanPlan& plan, const std::optional<TableRequest>& request) {
@@ -270,33 +272,35 @@ Result<std::optional<Batch>> Cursor::next_batch(TableStream& stream) {
 }
 
 // Scans to the end at once: SQLite wants the values in order.
-Result<void> Cursor::fetch_counts(TableRequest request) {
-  const CountMapper mapper(counted_);
-  request.mapper = &mapper;
-  request.keyed = false;
-  VARVE_ASSIGN(const auto stream, table_.tables().start(view_, table_.kind(), request));
-  RowCounts counts;
+Result<void> Cursor::fetch_groups(std::vector<OrderTerm> columns) {
+  groups_ = std::make_unique<GroupCounts>(std::move(columns),
+                                          table_.tables().source().request.max_memory_bytes / 4);
   for (;;) {
-    VARVE_ASSIGN(const auto batch, next_batch(*stream));
+    VARVE_ASSIGN(const auto batch, next_batch(*stream_));
     if (!batch) {
       break;
     }
-    if (!counts.add(*batch)) {
-      table_.observer().too_many_values = true;
-      return fail(ErrorCode::limit, "sql", "too many values to count by batch");
+    for (const auto [row, count] : CountMapper::counts_of(*batch)) {
+      VARVE_TRY(groups_->add(*batch, row, count));
     }
   }
-  counts_ = counts.take();
-  row_id_ = 1;
-  show_count();
+  stream_.reset();
+  open_scan_.reset();
+  VARVE_TRY(groups_->sort());
+  return next_group();
+}
+
+Result<void> Cursor::next_group() {
+  VARVE_ASSIGN(const bool found, groups_->next());
+  at_end_ = !found;
+  ++row_id_;
+  table_.observer().row_weight = groups_->count();
   return {};
 }
 
-// What the row stands for.
-void Cursor::show_count() {
-  at_end_ = count_at() == counts_.size();
-  if (!at_end_) {
-    table_.observer().row_weight = counts_[count_at()].second;
+void Cursor::weigh_row() {
+  if (counter_) {
+    table_.observer().row_weight = counts_[row_].count;
   }
 }
 
@@ -315,6 +319,10 @@ Result<void> Cursor::fetch() {
   row_ = 0;
   ++row_id_;
   sort_batch();
+  if (counter_) {
+    counts_ = CountMapper::counts_of(batch_);
+    weigh_row();
+  }
   if (lines_wanted_) {
     split_lines();
   }
@@ -381,13 +389,12 @@ Result<void> Cursor::advance() {
     at_end_ = !found;
     return {};
   }
-  if (counting_) {
-    ++row_id_;
-    show_count();
-    return {};
+  if (groups_) {
+    return next_group();
   }
-  if (++row_ < batch_.rows) {
+  if (++row_ < (counter_ ? counts_.size() : batch_.rows)) {
     ++row_id_;
+    weigh_row();
     return {};
   }
   return fetch();
@@ -399,10 +406,12 @@ int Cursor::column(sqlite3_context* context, std::size_t at) const {
     copy_->give(context, at);
     return SQLITE_OK;
   }
-  const std::size_t row = row_ < sorted_.size() ? sorted_[row_] : row_;
-  if (counting_) {
-    const auto value = std::ranges::find(counted_, at) - counted_.begin();
-    const auto& text = counts_[count_at()].first[static_cast<std::size_t>(value)];
+  std::size_t row = row_ < sorted_.size() ? sorted_[row_] : row_;
+  if (counter_ && !groups_) {
+    row = counts_[row_].row;
+  }
+  if (groups_) {
+    const std::optional<std::string>& text = groups_->value(at);
     text ? give_text(context, *text) : sqlite3_result_null(context);
   } else if (at < shape.schema->fields.size()) {
     give(context, shape.columns[at].type, batch_.columns[at], row);

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "query/module/group_counts.hpp"
 #include "query/module/sqlite_module.hpp"
 #include "query/module/table_copy.hpp"
 #include "query/row_counts.hpp"
@@ -82,9 +83,9 @@ class Cursor : public sqlite3_vtab_cursor {
   Result<void> start_scan(const ScanPlan& plan, sqlite3_value** values);
   void sort_batch();
   Result<void> fetch();
-  Result<void> fetch_counts(TableRequest request);
-  void show_count();
-  std::size_t count_at() const { return static_cast<std::size_t>(row_id_ - 1); }
+  Result<void> fetch_groups(std::vector<OrderTerm> columns);
+  Result<void> next_group();
+  void weigh_row();
   // The next batch of the stream; nullopt at its end, which the observer is told.
   Result<std::optional<Batch>> next_batch(TableStream& stream);
   // SQLite's result code. An error ends the scan.
@@ -101,7 +102,8 @@ class Cursor : public sqlite3_vtab_cursor {
   int direction_ = 0;          // as in ScanPlan
   std::vector<std::size_t>
       sorted_;  // the batch's rows in that direction; empty if they are already
-  std::shared_ptr<StoreView> view_;  // of all its scans: a join makes many
+  std::shared_ptr<StoreView> view_;       // of all its scans: a join makes many
+  std::unique_ptr<CountMapper> counter_;  // of the stream, if the connection counts
   std::unique_ptr<TableStream> stream_;
   std::shared_ptr<const void> open_scan_;  // see TableObserver::open_scans
   bool lines_wanted_ = false;
@@ -112,10 +114,9 @@ class Cursor : public sqlite3_vtab_cursor {
   std::size_t row_ = 0;                  // in the batch
   sqlite3_int64 row_id_ = 0;             // from 1, in the order of the scan
   bool at_end_ = true;
-  // In place of rows, if the connection counts.
-  std::vector<std::size_t> counted_;  // columns
-  std::vector<std::pair<CountedValues, std::int64_t>> counts_;
-  bool counting_ = false;
+  // In place of the batch's rows, if the connection counts.
+  std::vector<CountedRow> counts_;
+  std::unique_ptr<GroupCounts> groups_;  // in place of all rows, if the statement also groups
 };
 
 }  // namespace varve::query

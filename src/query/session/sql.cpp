@@ -161,25 +161,15 @@ Result<std::optional<Counting>> prepare_counting(StoreTables& tables, SqlObserve
   return Counting{std::move(connection), *std::move(prepared)};
 }
 
-// The verdict of a statement that only counts; nullopt if it does more, or has to be run without.
-// No row has reached the sink then.
+// The verdict of a statement that only counts; nullopt, before any row is read, if it does more.
 Result<std::optional<Verdict>> run_counting(StoreTables& tables, std::string_view statement,
                                             FindingSink& findings, SqlSink& sink) {
-  // Findings are told when it is certain that this run is the one; more than anybody reads are not.
-  FindingList held(100'000);
-  SqlObserver observer(held, nullptr);
+  SqlObserver observer(findings, nullptr);
   VARVE_ASSIGN(const auto counting, prepare_counting(tables, observer, statement));
   if (!counting) {
     return std::nullopt;
   }
-  const auto pushed = push_rows(*counting->connection, counting->statement.get(), sink);
-  if (observer.too_many_values) {
-    return std::nullopt;
-  }
-  for (Finding& finding : held.findings()) {
-    findings.add(std::move(finding));
-  }
-  VARVE_TRY(pushed);
+  VARVE_TRY(push_rows(*counting->connection, counting->statement.get(), sink));
   return observer.verdict;
 }
 

@@ -278,7 +278,7 @@ std::optional<LeadingRows> leading_rows(const PlanPath& path, std::string_view t
     if ((name != "min" && name != "max") || (filtered && !is_result)) {
       return std::nullopt;
     }
-    leading = {1, name == "max" ? -1 : 1, "count(#1) = 1"};
+    leading = {1, name == "max" ? -1 : 1, "count(#1)"};
   } else {
     if (is("LOGICAL_ORDER_BY") && is_order(path[at]["orders"].at(0)["expression"])) {
       leading.direction = plan_text(path[at++]["orders"].at(0)["type"]) == "DESCENDING" ? -1 : 1;
@@ -292,10 +292,11 @@ std::optional<LeadingRows> leading_rows(const PlanPath& path, std::string_view t
       return std::nullopt;
     }
     leading.rows = std::uint64_t{*limit} + offset.value_or(0);
-    leading.are_enough = "count(*) = " + std::to_string(*limit);
+    leading.count_found = "count(*)";
+    leading.skipped = offset.value_or(0);
   }
   if (!filtered) {
-    leading.are_enough.clear();
+    leading.count_found.clear();
     return leading;
   }
   do {

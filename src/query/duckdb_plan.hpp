@@ -21,9 +21,10 @@ namespace varve::query {
 struct LeadingRows {
   std::uint64_t rows = 0;
   int direction = 0;  // 1 or -1: by TableShape::order; 0: in any order
-  // Empty if there are no conditions. Otherwise an aggregate over the statement's result that is
-  // true if the scan gave it enough rows.
-  std::string are_enough = {};
+  // Empty if there are no conditions. Otherwise an aggregate over the statement's result that
+  // counts the rows which have passed them, up to `rows` and without the first `skipped`.
+  std::string count_found = {};
+  std::uint64_t skipped = 0;
 };
 
 // One place where the plan reads a table.

@@ -37,7 +37,7 @@ struct BoundTable {
 struct DuckdbScan {
   const DuckdbTable* table = nullptr;
   std::shared_ptr<StoreTables> tables;  // before the stream, which refers to them
-  std::unique_ptr<TableStream> stream;
+  std::shared_ptr<TableStream> stream;
   std::shared_ptr<RepeatedScans> repeats;
   std::shared_ptr<KeptBatches> new_copy;    // of the stream so far; may be null
   std::shared_ptr<const KeptBatches> copy;  // if set, there is no stream
@@ -130,9 +130,15 @@ void start_duckdb_scan(DuckdbHandle info) {
     if (bound.table.copies_rows) {
       choose_copy(bound, request.columns, *scan);
     }
-    if (!scan->copy) {
+    std::shared_ptr<TableStream>* const continued = bound.table.continued;
+    if (continued != nullptr && *continued) {
+      scan->stream = *continued;
+    } else if (!scan->copy) {
       VARVE_ASSIGN(auto view, scan->tables->view());
       VARVE_ASSIGN(scan->stream, scan->tables->start(std::move(view), bound.table.kind, request));
+    }
+    if (continued != nullptr) {
+      *continued = scan->stream;
     }
     duckdb().init_set_init_data(info, scan.release(), destroy_for_duckdb<DuckdbScan>);
     return {};

@@ -24,6 +24,9 @@ struct DuckdbTable {
   bool copies_rows = false;    // a scan that follows one of the same statement reads a copy
   bool reverse = false;
   std::uint64_t enough_rows = 0;  // not 0: a scan ends with the batch that reaches this number
+  // If not null, it holds the stream between scans, and each scan continues the last one. All must
+  // read the same columns, one after another.
+  std::shared_ptr<TableStream>* continued = nullptr;
   // Takes each finding of a scan. An error fails the statement.
   std::function<Result<void>(Finding)> found;
   // Takes the verdict of a scan that reached its end, or the error that ended it. May be null.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Step 5 of duckdb_session.hpp: reads less of the store than DuckDB would ask for.
 //
-// 1. A scan below a limit gets its end.
+// 1. A scan below a limit gets its end, or is read in parts until the statement has its rows.
 // 2. If a join takes its keys from a scan of few rows, those rows are copied first, and their keys
 //    become the filter of the other table. That table can then narrow a third.
 // 3. A table that would be read repeatedly is copied.
@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/in_quotes.hpp"
+#include "base/whole_number.hpp"
 #include "query/session/duckdb_session.hpp"
 
 namespace varve::query {
@@ -21,6 +22,8 @@ namespace {
 constexpr std::uint64_t k_max_join_keys = 256;
 // A busy account can have millions of rows, which the statement may never need at once.
 constexpr std::uint64_t k_max_rows_with_keys = 10'000;
+// Running a statement once more costs little beside reading this many rows.
+constexpr std::uint64_t k_max_rows_of_part = 100'000;
 
 bool is_lookup_column(const TableColumn& column) {
   return column.filter != nullptr && column.filter->name == "did";
@@ -57,18 +60,21 @@ Result<void> DuckdbSession::reduce_scans(std::string_view statement) {
   return {};
 }
 
-// A temporary table hides the view. Columns that the statement does not use are null.
-Result<void> DuckdbSession::copy_table(Offered& table, const std::string& clauses) {
+std::string DuckdbSession::used_rows(const Offered& table) {
   std::string columns;
   const std::vector<Field>& fields = table.tables->shape(table.kind).schema->fields;
   for (std::size_t i = 0; i < fields.size(); ++i) {
     columns += fmt::format("CASE WHEN {0} THEN {1} END AS {1}, ", bool{table.use->columns[i]},
                            base::in_quotes(fields[i].name));
   }
+  return fmt::format("SELECT {} FROM {}", columns, call_of_table(table.name));
+}
+
+// A temporary table hides the view.
+Result<void> DuckdbSession::copy_table(Offered& table, const std::string& clauses) {
   table.copied = true;
-  return database_->run(fmt::format("CREATE TEMP TABLE {} AS SELECT {} FROM {} {}",
-                                    base::in_quotes(table.name), columns, call_of_table(table.name),
-                                    clauses));
+  return database_->run(fmt::format("CREATE TEMP TABLE {} AS {} {}", base::in_quotes(table.name),
+                                    used_rows(table), clauses));
 }
 
 Result<void> DuckdbSession::drop_copy(Offered& table) {
@@ -76,11 +82,8 @@ Result<void> DuckdbSession::drop_copy(Offered& table) {
   return database_->run("DROP TABLE temp.main." + base::in_quotes(table.name));
 }
 
-// DuckDB cannot stop a scan below a sort. If conditions reject an unknown share of the rows, the
-// statement is tried on growing numbers of them. The copy that suffices then answers it.
+// DuckDB cannot stop a scan below a sort.
 Result<void> DuckdbSession::end_early(Offered& table, std::string_view statement) {
-  constexpr std::uint64_t k_max_tried_rows = 100'000;
-  constexpr std::uint64_t k_growth = 32;
   const LeadingRows& leading = *table.use->leading;
   const bool is_random = may_name(statement, "random") || may_name(statement, "uuid");
   if (leading.rows == 0 || is_random ||
@@ -89,21 +92,52 @@ Result<void> DuckdbSession::end_early(Offered& table, std::string_view statement
   }
   table.reverse = leading.direction < 0;
   table.enough_rows = leading.rows;
-  if (leading.are_enough.empty()) {
+  if (leading.count_found.empty()) {
     return {};
   }
-  for (; table.enough_rows <= k_max_tried_rows; table.enough_rows *= k_growth) {
-    VARVE_TRY(copy_table(table));
-    VARVE_ASSIGN(const std::string enough,
-                 single_text(fmt::format("SELECT ({})::VARCHAR FROM query({})", leading.are_enough,
-                                         base::in_quotes(statement, '\''))));
-    if (enough == "true" || scan_ended_) {
-      return {};
+  table.continued = std::make_unique<std::shared_ptr<TableStream>>();
+  const Result<void> copied = copy_leading_rows(table, statement);
+  table.continued->reset();
+  return copied;
+}
+
+Result<std::uint64_t> DuckdbSession::single_count(const std::string& query) {
+  VARVE_ASSIGN(const std::string text, single_text(query));
+  return base::whole_number<std::uint64_t>(text).value_or(0);
+}
+
+// The statement's conditions reject an unknown share of the rows. One scan is therefore read in
+// growing parts, and the statement is tried on a view of the newest part and of the earlier ones
+// that it needs. That view then answers it.
+Result<void> DuckdbSession::copy_leading_rows(Offered& table, std::string_view statement) {
+  const LeadingRows& leading = *table.use->leading;
+  const std::string read_part = "CREATE OR REPLACE TEMP TABLE varve_part AS " + used_rows(table);
+  VARVE_TRY(database_->run(read_part));
+  VARVE_TRY(database_->run("CREATE TEMP TABLE varve_needed AS FROM varve_part LIMIT 0"));
+  VARVE_TRY(database_->run("CREATE TEMP VIEW " + base::in_quotes(table.name) +
+                           " AS FROM varve_needed UNION ALL FROM varve_part"));
+  table.copied = true;
+  const std::string count_found = fmt::format(
+      "SELECT {}::VARCHAR FROM query({})", leading.count_found, base::in_quotes(statement, '\''));
+  std::uint64_t read_rows = 0;
+  std::uint64_t needed_rows = 0;
+  for (std::uint64_t found_before = 0; !scan_ended_;) {
+    VARVE_ASSIGN(const std::uint64_t found, single_count(count_found));
+    if (found + leading.skipped >= leading.rows) {
+      break;
     }
-    VARVE_TRY(drop_copy(table));
+    VARVE_ASSIGN(const std::uint64_t rows,
+                 single_count("SELECT count(*)::VARCHAR FROM varve_part"));
+    read_rows += rows;
+    // The count does not show the rows that an offset skips.
+    if (found != std::exchange(found_before, found) || (found == 0 && leading.skipped != 0)) {
+      VARVE_TRY(database_->run("INSERT INTO varve_needed FROM varve_part"));
+      needed_rows += rows;
+    }
+    // A part is at least as large as what each attempt reads again.
+    table.enough_rows = std::max(std::min(read_rows, k_max_rows_of_part), needed_rows);
+    VARVE_TRY(database_->run(read_part));
   }
-  table.reverse = false;
-  table.enough_rows = 0;
   return {};
 }
 

@@ -175,6 +175,7 @@ Result<void> DuckdbSession::add_table(Offered offered) {
     table.terms_checked = true;
     table.reverse = added.reverse;
     table.enough_rows = added.enough_rows;
+    table.continued = added.continued.get();
     table.found = [this](Finding finding) {
       const std::scoped_lock lock(mutex_);
       return observer_.found(std::move(finding));

@@ -57,9 +57,10 @@ class DuckdbSession {
     std::optional<TableUse> use = {};
     bool counted = false;  // from the indexes
     bool reverse = false;
-    std::uint64_t enough_rows = 0;   // as in DuckdbTable
-    bool copied = false;             // into a temporary table
-    bool has_too_many_rows = false;  // to take a join's keys from
+    std::uint64_t enough_rows = 0;                                 // as in DuckdbTable
+    std::unique_ptr<std::shared_ptr<TableStream>> continued = {};  // likewise
+    bool copied = false;                                           // into a temporary table
+    bool has_too_many_rows = false;                                // to take a join's keys from
 
     // As far as the plan shows. The statement uses the table.
     bool has_few_rows() const;
@@ -87,11 +88,15 @@ class DuckdbSession {
   Result<void> push_down(std::string_view statement);
   Result<void> count_from_indexes(Offered& log);
 
+  // A query for the rows of the table's function. Columns that the statement does not use are null.
+  static std::string used_rows(const Offered& table);
   // `clauses` may order and limit the rows.
   Result<void> copy_table(Offered& table, const std::string& clauses = "");
   Result<void> copy_few_rows(Offered& table);
   Result<void> drop_copy(Offered& table);
   Result<void> end_early(Offered& table, std::string_view statement);
+  Result<void> copy_leading_rows(Offered& table, std::string_view statement);
+  Result<std::uint64_t> single_count(const std::string& query);
   std::optional<KeySource> find_key_source(ScanColumn target, const std::vector<JoinKey>& joins);
   // False if the keys cannot be a filter.
   Result<bool> add_keys(const KeySource& from, std::set<std::string>& keys);

@@ -3,11 +3,11 @@
 // delete of the path, and no later sync or deletion of the account, has ended (section 14.3).
 #include "jss/state/state.hpp"
 
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <utility>
 
-#include "base/assert.hpp"
 #include "base/reasons.hpp"
 #include "base/sha256/sha256_each.hpp"
 #include "engine/state_order.hpp"
@@ -18,11 +18,11 @@
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/select.hpp"
 #include "jss/state/active_accounts.hpp"
-#include "jss/state/batch_conversion.hpp"
 #include "jss/state/fold.hpp"
 #include "jss/state/fold_scan.hpp"
 #include "jss/state/live_marks.hpp"
 #include "jss/state/live_records.hpp"
+#include "jss/state/table_fold.hpp"
 
 namespace varve::jss {
 
@@ -68,21 +68,14 @@ class RecordHasher final : public BatchMapper {
 struct FoldedValue {
   KeptPayload payload = KeptPayload::none;
   LiveMarks* marks = nullptr;  // if set, only the row's number
-  BatchSink* tap = nullptr;    // if set, it gets each batch after the fold
 };
 
-// Adds the rows of the log to the live records. Blocks that do not ascend are an error, or a
-// finding if the request is partial.
-class Folder final : public Fold {
+// Passes the log on. Blocks that do not ascend are an error, or a finding if the request is
+// partial.
+class OrderedFold final : public Fold {
  public:
-  Folder(const Archive& archive, const RowQuery& query, const HiddenAccounts& hidden,
-         FoldedValue value, LiveRecords& records, FindingSink* overlaps_to)
-      : Fold(archive),
-        query_(query),
-        hidden_(hidden),
-        value_(value),
-        records_(records),
-        overlaps_to_(overlaps_to) {}
+  OrderedFold(const Archive& archive, BatchSink& next, FindingSink* overlaps_to)
+      : Fold(archive), next_(next), overlaps_to_(overlaps_to) {}
 
   Result<bool> consume(Batch batch) override {
     if (auto follows = follow(batch); !follows) {
@@ -93,6 +86,25 @@ class Folder final : public Fold {
         overlaps_to_->add(to_finding(follows.error()));
       }
     }
+    return next_.consume(std::move(batch));
+  }
+
+  bool overlaps() const { return overlaps_; }
+
+ private:
+  BatchSink& next_;
+  FindingSink* overlaps_to_;
+  bool overlaps_ = false;
+};
+
+// Adds the rows of the log to the live records.
+class Folder final : public BatchSink {
+ public:
+  Folder(const RowQuery& query, const HiddenAccounts& hidden, FoldedValue value,
+         LiveRecords& records)
+      : query_(query), hidden_(hidden), value_(value), records_(records) {}
+
+  Result<bool> consume(Batch batch) override {
     if (value_.payload == KeptPayload::digest && batch.mapped.empty()) {
       RecordHasher(query_).map(batch);  // a scan need not map its batches
     }
@@ -105,10 +117,8 @@ class Folder final : public Fold {
         VARVE_TRY(records_.add(*fields));
       }
     }
-    return value_.tap != nullptr ? value_.tap->consume(std::move(batch)) : true;
+    return true;
   }
-
-  bool overlaps() const { return overlaps_; }
 
  private:
   void add_value(const Batch& log, std::size_t row, std::uint64_t number, FoldFields& fields) {
@@ -132,8 +142,6 @@ class Folder final : public Fold {
   const HiddenAccounts& hidden_;
   FoldedValue value_;
   LiveRecords& records_;
-  FindingSink* overlaps_to_;
-  bool overlaps_ = false;
   std::array<char, sizeof(std::uint64_t)> number_{};
 };
 
@@ -155,6 +163,16 @@ std::unexpected<Error> changed_between_scans(const Archive& archive) {
   return fail(ErrorCode::locked, reasons::k_changed_while_reading,
               "segments changed while the unordered state was read; try again, or omit --unordered",
               archive.path());
+}
+
+std::uint64_t last_sealed_seq(const Archive& archive) {
+  std::uint64_t last = 0;
+  for (const Member& member : archive.members()) {
+    if (member.head.state == SegmentState::sealed) {
+      last = std::max(last, member.head.header.max_seq);
+    }
+  }
+  return last;
 }
 
 // A missing segment may hold the delete or update of any record. Fails unless the fold is partial,
@@ -248,8 +266,8 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
     VARVE_TRY(skip_to_time(*this, query.since_us, log));
   }
   VARVE_ASSIGN(const HiddenAccounts hidden, HiddenAccounts::find(*this, request));
-  const auto fold = [&](LiveRecords& records, FoldedValue value, FindingSink& to) -> Result<void> {
-    Folder folder(*archive_, query, hidden, value, records, request.partial ? &to : nullptr);
+  const auto fold = [&](BatchSink& rows, FindingSink& to) -> Result<void> {
+    OrderedFold folder(*archive_, rows, request.partial ? &to : nullptr);
     FoldWatch watch(to);
     VARVE_ASSIGN(ScanSummary folded, scan_log(log, folder, watch, false));
     VARVE_TRY(fold_what_came(log, folder, watch, folded));
@@ -260,6 +278,11 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
     summary.verdict = worse(summary.verdict, folder.overlaps() ? Verdict::damaged : folded.verdict);
     return {};
   };
+  if (const auto* const tap = dynamic_cast<const FoldTap*>(request.mapper)) {
+    tap->fold.begin(log, hidden, last_sealed_seq(*archive_));
+    VARVE_TRY(fold(tap->fold, findings));
+    return summary;
+  }
   FindingList repeated(0);  // a second scan meets the findings of the first
 
   if (is_unordered) {
@@ -269,7 +292,8 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
     LiveMarks marks(maker);
     {
       LiveRecords records(settings);
-      VARVE_TRY(fold(records, {KeptPayload::none, &marks}, findings));
+      Folder folder(query, hidden, {KeptPayload::none, &marks}, records);
+      VARVE_TRY(fold(folder, findings));
       if (archive_->replaced()) {
         return changed_between_scans(*archive_);
       }
@@ -289,18 +313,14 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   // supplies the rest.
   settings.wanted_records = request.limit;
   std::optional<FoldKey> delivered_up_to;
-  const auto* const tap = dynamic_cast<const FoldTap*>(request.mapper);
-  BatchConversion* const tapping = tap != nullptr ? &tap->conversion : nullptr;
   const RecordHasher hasher(query);
-  log.mapper = tapping;
   if (maker.kept_payload() == KeptPayload::digest) {
-    VARVE_ASSERT(tapping == nullptr);
     log.mapper = &hasher;
   }
   do {
     LiveRecords records(settings);
-    VARVE_TRY(fold(records, {maker.kept_payload(), nullptr, tapping},
-                   delivered_up_to ? repeated : findings));
+    Folder folder(query, hidden, {maker.kept_payload()}, records);
+    VARVE_TRY(fold(folder, delivered_up_to ? repeated : findings));
     if (request.limit == 0) {
       break;
     }

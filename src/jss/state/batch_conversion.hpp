@@ -69,11 +69,4 @@ class BatchConversion final : public BatchMapper, public BatchSink {
   bool wants_more_ = true;
 };
 
-// As the mapper of a scan of the state, it has the fold's own scan of the log converted too.
-struct FoldTap final : BatchMapper {
-  explicit FoldTap(BatchConversion& tapping) : conversion(tapping) {}
-  void map(Batch& /*state*/) const override {}
-  BatchConversion& conversion;
-};
-
 }  // namespace varve::jss

@@ -9,6 +9,7 @@
 
 #include "jss/payload/log_schema.hpp"
 #include "jss/read/select.hpp"
+#include "jss/state/fold_row.hpp"
 #include "varve/store.hpp"
 
 namespace varve::jss {
@@ -33,6 +34,12 @@ inline bool wants_row(const RowQuery& query, const Batch& log, std::size_t row) 
                                           c[k_log_witnessed_at].value<std::int64_t>(row),
                                           c[k_log_kind].value<std::uint8_t>(row),
                                           c[k_log_did].bytes(row), c[k_log_collection].bytes(row));
+}
+
+// Whether a row that passed the filter for a table's collection is about that table. A commit
+// without a collection passes every filter.
+inline bool concerns_table(const FoldFields& row) {
+  return row.role == FoldRole::account_end || !row.collection.empty();
 }
 
 // Replaces the batch by a copy of some of its rows.

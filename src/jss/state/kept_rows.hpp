@@ -7,6 +7,7 @@
 #include <functional>
 
 #include "jss/payload/table_rows.hpp"
+#include "jss/state/fold_row.hpp"
 
 namespace varve::jss {
 
@@ -16,18 +17,21 @@ class KeptRows final : public BatchSink {
   KeptRows(std::uint64_t max_bytes, std::uint64_t max_rows)
       : max_bytes_(max_bytes), max_rows_(max_rows) {}
 
-  // A batch for consume(). This and is_full() may be called on any thread.
+  // A batch for consume(). The key of each row has its seq, and `with_paths` also its DID and
+  // record key. This and is_full() may be called on any thread.
   static Batch make(const TableRowMaker& maker, const Batch& log,
-                    std::span<const std::uint32_t> rows);
+                    std::span<const std::uint32_t> rows, bool with_paths);
   bool is_full() const { return full_; }
   Result<bool> consume(Batch batch) override;
   // Drops all rows, and keeps no more.
   void abandon();
   std::optional<std::uint64_t> last_seq() const { return last_seq_; }
+  Result<void> for_each_key(const std::function<Result<void>(const FoldFields&)>& visit) const;
 
   // Hands over the live rows in the request's direction, mapped, until `take` returns false.
   // `is_live` is called on several threads.
-  Result<void> drain(const ScanRequest& request, const std::function<bool(std::uint64_t)>& is_live,
+  Result<void> drain(const ScanRequest& request,
+                     const std::function<bool(const FoldFields&)>& is_live,
                      const std::function<Result<bool>(Batch)>& take);
 
  private:
@@ -37,7 +41,7 @@ class KeptRows final : public BatchSink {
   std::uint64_t rows_ = 0;
   std::atomic<bool> full_ = false;
   std::optional<std::uint64_t> last_seq_;
-  std::deque<Batch> batches_;  // Batch::mapped has the seqs of the rows
+  std::deque<Batch> batches_;  // Batch::mapped has the keys of the rows, as in fold_row.hpp
 };
 
 }  // namespace varve::jss

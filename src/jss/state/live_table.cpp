@@ -3,21 +3,21 @@
 
 #include <algorithm>
 #include <tuple>
-#include <unordered_map>
-#include <unordered_set>
 
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "io/read_meter.hpp"
+#include "jss/commands/view.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/read/log_order.hpp"
 #include "jss/read/select.hpp"
+#include "jss/state/backward_fold.hpp"
 #include "jss/state/batch_conversion.hpp"
 #include "jss/state/fold_scan.hpp"
 #include "jss/state/kept_rows.hpp"
 #include "jss/state/live_records.hpp"
-#include "jss/state/state.hpp"
+#include "jss/state/table_fold.hpp"
 #include "jss/state/wanted_records.hpp"
 #include "model/options.hpp"
 #include "model/snapshot.hpp"
@@ -29,7 +29,7 @@ namespace varve::jss {
 
 namespace {
 
-// The backward pass runs on one thread, so beyond this size the fold is faster.
+// A backward pass that holds its rows runs on one thread, so beyond this size the fold is faster.
 constexpr std::uint64_t k_max_backward_bytes = std::uint64_t{32} << 20;
 // More accounts than this occur in most blocks.
 constexpr std::uint64_t k_max_rows_by_accounts = 128;
@@ -39,84 +39,6 @@ constexpr std::uint64_t k_max_posts_of_round = 4096;
 constexpr std::uint64_t k_spare_posts = 8;
 // Without an index each round may cost a pass. With one, so many posts lie in many of the blocks.
 constexpr unsigned k_max_rounds_of_thread = 6;
-
-// A set of seqs in about two bytes each.
-class LiveSeqs final : public BatchSink {
- public:
-  explicit LiveSeqs(std::uint64_t max_bytes) : max_bytes_(max_bytes) {}
-
-  Result<bool> consume(Batch state) override {
-    for (std::size_t row = 0; row < state.rows; ++row) {
-      // A commit without a collection passes every filter, but is in no table.
-      if (state.columns[k_state_collection].bytes(row).empty()) {
-        continue;
-      }
-      ++count_;
-      const auto seq = state.columns[k_state_seq].value<std::uint64_t>(row);
-      pages_[seq >> k_page_bits].push_back(static_cast<std::uint16_t>(seq));
-      first_ = std::min(first_, seq);
-      last_ = std::max(last_, seq);
-    }
-    if (count_ * sizeof(std::uint16_t) + pages_.size() * k_page_overhead_bytes > max_bytes_) {
-      return fail(ErrorCode::limit, "max-memory",
-                  "the table has too many live records for the memory limit; raise --max-memory, "
-                  "or read it in parts with --partition");
-    }
-    return true;
-  }
-  // Call it before contains().
-  void sort() {
-    for (auto& [number, page] : pages_) {
-      std::ranges::sort(page);
-    }
-  }
-
-  bool contains(std::uint64_t seq) const {
-    const auto page = pages_.find(seq >> k_page_bits);
-    return page != pages_.end() &&
-           std::ranges::binary_search(page->second, static_cast<std::uint16_t>(seq));
-  }
-  std::uint64_t count() const { return count_; }
-  std::uint64_t first() const { return first_; }
-  std::uint64_t last() const { return last_; }
-
- private:
-  static constexpr unsigned k_page_bits = 16;
-  static constexpr std::uint64_t k_page_overhead_bytes = 80;
-
-  std::uint64_t max_bytes_;
-  std::unordered_map<std::uint64_t, std::vector<std::uint16_t>> pages_;
-  std::uint64_t count_ = 0;
-  std::uint64_t first_ = UINT64_MAX;
-  std::uint64_t last_ = 0;
-};
-
-// The paths and accounts that the rows seen so far have ended. Takes rows from the newest on.
-class EndedPaths {
- public:
-  // True if the row is a live record.
-  bool add(const FoldFields& row) {
-    std::string key(row.did);
-    if (accounts_.contains(key)) {
-      return false;
-    }
-    constexpr std::size_t k_node_bytes = 64;
-    bytes_ += row.bytes() + k_node_bytes;
-    if (row.role == FoldRole::account_end) {
-      accounts_.insert(std::move(key));
-      return false;
-    }
-    key.append(row.collection).append(row.rkey);
-    key += {static_cast<char>(row.collection.size()), static_cast<char>(row.rkey.size())};
-    return paths_.insert(std::move(key)).second && row.role == FoldRole::record;
-  }
-  std::uint64_t bytes() const { return bytes_; }
-
- private:
-  std::unordered_set<std::string> accounts_;
-  std::unordered_set<std::string> paths_;
-  std::uint64_t bytes_ = 0;
-};
 
 // The fold's request, which needs only the rows that decide about the wanted URIs, if there are
 // any.
@@ -140,6 +62,7 @@ class LiveTableScan final : private FindingSink {
   LiveTableScan(StoreView& archive, const TableRowMaker& maker, const ScanRequest& request,
                 const ScanRequest& versions, BatchSink& sink, FindingSink& findings)
       : archive_(archive),
+        is_local_(dynamic_cast<const View*>(&archive) != nullptr),
         maker_(maker),
         wanted_(versions),
         request_(request),
@@ -152,13 +75,16 @@ class LiveTableScan final : private FindingSink {
         expected_rows_,
         model::number_option(request_.options, model::k_expected_rows_option, request_.limit));
     const Predicate& asked = request_.predicate;
-    const bool one_pass =
+    const bool is_narrow =
         request_.reverse || std::ranges::count(asked.terms, "did", &FilterTerm::name) != 0;
+    // An account can have more rows than a backward pass can hold, so it is folded.
+    const bool one_pass =
+        request_.reverse || (is_narrow && rest.options.contains(model::k_uris_option));
     const std::uint64_t span = asked.seq_last.value_or(UINT64_MAX) - asked.seq_first.value_or(0);
     const std::uint64_t rows = span < expected_rows_ ? span + 1 : expected_rows_;
     bool done = false;
     const bool by_candidates =
-        wanted_.only_threads() ? is_local : !one_pass && rows <= k_max_rows_by_accounts;
+        wanted_.only_threads() ? is_local : !is_narrow && rows <= k_max_rows_by_accounts;
     if (one_pass || by_candidates) {
       VARVE_ASSIGN(const bool in_order, check_order(rest));
       if (in_order && by_candidates) {
@@ -169,7 +95,7 @@ class LiveTableScan final : private FindingSink {
       }
     }
     if (!done && wants_more_) {
-      VARVE_TRY(read_folded(std::move(rest)));
+      VARVE_TRY(read_folded(rest));
     }
     return summary_;
   }
@@ -209,7 +135,7 @@ class LiveTableScan final : private FindingSink {
     return {};
   }
 
-  // False if it ran out of memory; `rest` then selects the rows that were not delivered. A scan in
+  // False if it has given up; `rest` then selects the rows that were not delivered. A scan in
   // log order holds its rows until the pass ends.
   Result<bool> read_backwards(ScanRequest& rest) {
     VARVE_ASSIGN(const RowQuery query, RowQuery::compile(rest.predicate));
@@ -225,7 +151,9 @@ class LiveTableScan final : private FindingSink {
     }
     FoldWatch watch(*this);
     SoughtRecords sought(rest);
-    EndedPaths ended;
+    const std::uint64_t max_bytes =
+        std::min(rest.reverse ? UINT64_MAX : k_max_backward_bytes, rest.max_memory_bytes / 4);
+    BackwardFold fold(archive_, is_local_, log, max_bytes);
     std::vector<Batch> held;
     std::uint64_t held_bytes = 0;
     bool fits = true;
@@ -236,8 +164,20 @@ class LiveTableScan final : private FindingSink {
       const std::vector<Column>& c = batch.columns;
       std::vector<std::size_t> newest_first = rows_by_seq(batch);
       std::ranges::reverse(newest_first);
-      fits =
-          ended.bytes() + held_bytes <= std::min(k_max_backward_bytes, rest.max_memory_bytes / 4);
+      std::vector<std::uint32_t> rows;
+      fits = fold.memory_bytes() + held_bytes <= max_bytes;
+      if (fits) {
+        for (const std::size_t row : newest_first) {
+          const auto key = fold_key_of(batch, row);
+          if (key && sought.add(batch, row, key->role) && fold.add(batch, row, *key) &&
+              is_selected(query, batch, row)) {
+            rows.push_back(static_cast<std::uint32_t>(row));
+            held_bytes += rest.reverse ? 0 : key->bytes() + c[k_log_payload].bytes(row).size();
+          }
+        }
+        std::ranges::sort(rows);
+        VARVE_ASSIGN(fits, fold.settle(batch, rows));
+      }
       if (!fits) {
         if (rest.reverse) {
           rest.predicate.seq_last = std::min(query.seq_last.value_or(UINT64_MAX),
@@ -245,19 +185,9 @@ class LiveTableScan final : private FindingSink {
         }
         return false;
       }
-      std::vector<std::uint32_t> rows;
-      for (const std::size_t row : newest_first) {
-        const auto key = fold_key_of(batch, row);
-        if (key && sought.add(batch, row, key->role) && ended.add(*key) &&
-            is_selected(query, batch, row)) {
-          rows.push_back(static_cast<std::uint32_t>(row));
-          held_bytes += rest.reverse ? 0 : key->bytes() + c[k_log_payload].bytes(row).size();
-        }
-      }
       if (rows.empty()) {
         return !sought.are_decided();
       }
-      std::ranges::sort(rows);
       if (rest.reverse) {
         VARVE_TRY(deliver(maker_.make(batch, rows)));
       } else {
@@ -383,53 +313,34 @@ class LiveTableScan final : private FindingSink {
     return false;
   }
 
-  Result<void> fold(ScanRequest state, LiveSeqs& live, KeptRows& kept) {
-    VARVE_ASSIGN(const RowQuery query, RowQuery::compile(state.predicate));
-    ScanSummary made;
-    model::ScanDelivery keeping(state, kept, *this, made);
-    BatchConversion conversion(
-        [&](const Batch& batch, std::size_t row) {
-          return !kept.is_full() && is_selected(query, batch, row);
-        },
-        std::bind_front(&KeptRows::make, std::cref(maker_)), nullptr, keeping, nullptr);
-    const FoldTap tap(conversion);
-    state.face = Face::state;
-    state.reverse = false;
-    state.columns = {"seq", "collection"};
-    state.mapper = &tap;
-    VARVE_ASSIGN(const ScanSummary folded, archive_.scan(state, live, *this));
+  Result<void> read_folded(const ScanRequest& log) {
+    VARVE_ASSIGN(const std::uint64_t folds,
+                 model::number_option(log.options, model::k_concurrent_folds_option, 1));
+    // A join has two tables, their folds, and the engine's own memory.
+    KeptRows kept(log.max_memory_bytes / 4 / std::max<std::uint64_t>(folds, 1),
+                  log.reverse ? UINT64_MAX : expected_rows_);
+    TableFold fold(log, maker_, wanted_, kept);
+    VARVE_ASSIGN(const ScanSummary folded, fold.run(archive_, is_local_, *this));
     note(folded);
-    live.sort();
     // A strict scan ends at its first fault, and the seqs of a damaged log need not ascend.
     if (folded.verdict > (request_.strict ? Verdict::clean : Verdict::torn)) {
       kept.abandon();
     }
-    return {};
-  }
-
-  Result<void> read_folded(ScanRequest log) {
-    VARVE_ASSIGN(const std::uint64_t folds,
-                 model::number_option(log.options, model::k_concurrent_folds_option, 1));
-    LiveSeqs live(log.max_memory_bytes);
-    // A join has two tables, their folds, and the engine's own memory.
-    KeptRows kept(log.max_memory_bytes / 4 / std::max<std::uint64_t>(folds, 1),
-                  log.reverse ? UINT64_MAX : expected_rows_);
-    VARVE_TRY(fold(log, live, kept));
-    const std::uint64_t total = summary_.rows + live.count();
+    const std::uint64_t min_total = summary_.rows + fold.live_count().value_or(0);
     if (log.reverse) {
-      VARVE_TRY(read_again(log, live, kept.last_seq()));
+      VARVE_TRY(read_again(log, fold, kept));
     }
     if (wants_more_) {
-      VARVE_TRY(kept.drain(request_, std::bind_front(&LiveSeqs::contains, &live),
+      VARVE_TRY(kept.drain(request_, std::bind_front(&TableFold::is_live, &fold),
                            [&](Batch batch) -> Result<bool> {
                              VARVE_ASSIGN(wants_more_, delivery_.deliver(std::move(batch)));
                              return wants_more_;
                            }));
     }
     if (wants_more_ && !log.reverse) {
-      VARVE_TRY(read_again(log, live, kept.last_seq()));
+      VARVE_TRY(read_again(log, fold, kept));
     }
-    if (wants_more_ && summary_.rows < total && wanted_.takes_all() &&
+    if (wants_more_ && summary_.rows < min_total && wanted_.takes_all() &&
         !(request_.strict && summary_.verdict != Verdict::clean)) {
       return fail(ErrorCode::locked, reasons::k_changed_while_reading,
                   "a compaction or retention removed records while the table was read; run the "
@@ -439,31 +350,45 @@ class LiveTableScan final : private FindingSink {
   }
 
   // Delivers the live rows that were not kept.
-  Result<void> read_again(ScanRequest log, const LiveSeqs& live,
-                          std::optional<std::uint64_t> last_kept) {
-    if (live.count() == 0 || last_kept >= live.last()) {
+  Result<void> read_again(ScanRequest log, const TableFold& fold, const KeptRows& kept) {
+    const auto [first, last] = fold.live_range();
+    if (!kept.is_full() || first > last || kept.last_seq() >= last) {
       return {};
     }
     io::read_meter().expect_passes(1);
+    const bool by_path = !fold.live_count();
     BatchConversion conversion(
         [&](const Batch& batch, std::size_t row) {
-          return is_wanted_version(batch, row) &&
-                 live.contains(batch.columns[k_log_seq].value<std::uint64_t>(row));
+          FoldFields key{FoldRole::record, batch.columns[k_log_seq].value<std::uint64_t>(row)};
+          if (by_path) {
+            key.did = batch.columns[k_log_did].bytes(row);
+            key.rkey = batch.columns[k_log_rkey].bytes(row);
+          }
+          return is_wanted_version(batch, row) && fold.is_live(key);
         },
         std::bind_front(&TableRowMaker::make, &maker_), request_.mapper, delivery_, nullptr);
     log.options.erase(model::k_active_only_option);
-    log.predicate.seq_first = std::max(live.first(), last_kept ? *last_kept + 1 : 0);
-    log.predicate.seq_last = live.last();
+    log.predicate.seq_first = std::max(first, kept.last_seq() ? *kept.last_seq() + 1 : 0);
+    log.predicate.seq_last = last;
     log.columns = maker_.log_columns();
     wanted_.add_columns(log.columns);
+    if (by_path) {
+      log.columns.insert(log.columns.end(), {"did", "rkey"});
+    }
     log.mapper = &conversion;
     FindingList repeated(0);  // the second scan meets the findings of the first
-    VARVE_TRY(archive_.scan(log, conversion, repeated));
+    FoldWatch watch(repeated);
+    VARVE_TRY(archive_.scan(log, conversion, watch));
     wants_more_ = conversion.wants_more();
+    // The first one may have stopped before damaged payloads.
+    if (is_local_ && !log.partial && watch.refusal()) {
+      return std::unexpected(*watch.refusal());
+    }
     return {};
   }
 
   StoreView& archive_;
+  const bool is_local_;
   const TableRowMaker& maker_;
   const WantedRecords wanted_;
   const ScanRequest& request_;

@@ -2,12 +2,12 @@
 // The live rows of a typed table, in log order or against it. Only a later row of the same account
 // can end a record, which allows three ways to read:
 //
-//   backwards     one pass from the newest row, which remembers the paths that it has seen; a
-//                 lookup by URI ends at that record's newest row
+//   backwards     one pass from the newest row (backward_fold.hpp); a lookup by URI ends at that
+//                 record's newest row
 //   by candidates for the first few rows, and for a thread: finds the next versions, and looks
 //                 their URIs up backwards
-//   by a fold     sorts the keys externally and keeps the wanted columns meanwhile; it reads again
-//                 only the part of the log whose rows did not fit in memory
+//   by a fold     one pass from the oldest row (table_fold.hpp), which keeps the wanted columns; it
+//                 reads again only the part of the log whose rows did not fit in memory
 //
 // The first two give up at a limit, and the third delivers the rest.
 #pragma once

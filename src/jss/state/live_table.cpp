@@ -31,6 +31,8 @@ namespace {
 
 // A backward pass that holds its rows runs on one thread, so beyond this size the fold is faster.
 constexpr std::uint64_t k_max_backward_bytes = std::uint64_t{32} << 20;
+// The first rows of a table may no longer be live, and so few cost little to keep.
+constexpr std::uint64_t k_min_kept_rows = 4096;
 // More accounts than this occur in most blocks.
 constexpr std::uint64_t k_max_rows_by_accounts = 128;
 constexpr unsigned k_max_rounds_by_accounts = 3;
@@ -318,7 +320,7 @@ class LiveTableScan final : private FindingSink {
                  model::number_option(log.options, model::k_concurrent_folds_option, 1));
     // A join has two tables, their folds, and the engine's own memory.
     KeptRows kept(log.max_memory_bytes / 4 / std::max<std::uint64_t>(folds, 1),
-                  log.reverse ? UINT64_MAX : expected_rows_);
+                  log.reverse ? UINT64_MAX : std::max(expected_rows_, k_min_kept_rows));
     TableFold fold(log, maker_, wanted_, kept);
     VARVE_ASSIGN(const ScanSummary folded, fold.run(archive_, is_local_, *this));
     note(folded);

@@ -7,7 +7,6 @@
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "io/read_meter.hpp"
-#include "jss/commands/view.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/read/log_order.hpp"
@@ -61,17 +60,18 @@ std::uint64_t posts_of_round(std::uint64_t rows, unsigned round) {
 // Its scans overlap, so it passes each of their findings on once.
 class LiveTableScan final : private FindingSink {
  public:
-  LiveTableScan(StoreView& archive, const TableRowMaker& maker, const ScanRequest& request,
-                const ScanRequest& versions, BatchSink& sink, FindingSink& findings)
+  LiveTableScan(StoreView& archive, bool is_local, const TableRowMaker& maker,
+                const ScanRequest& request, const ScanRequest& versions, BatchSink& sink,
+                FindingSink& findings)
       : archive_(archive),
-        is_local_(dynamic_cast<const View*>(&archive) != nullptr),
+        is_local_(is_local),
         maker_(maker),
         wanted_(versions),
         request_(request),
         findings_(findings),
         delivery_(request, sink, findings, summary_) {}
 
-  Result<ScanSummary> run(ScanRequest rest, bool is_local) {
+  Result<ScanSummary> run(ScanRequest rest) {
     VARVE_ASSIGN(const auto held, model::hold_snapshot(archive_));
     VARVE_ASSIGN(
         expected_rows_,
@@ -86,7 +86,7 @@ class LiveTableScan final : private FindingSink {
     const std::uint64_t rows = span < expected_rows_ ? span + 1 : expected_rows_;
     bool done = false;
     const bool by_candidates =
-        wanted_.only_threads() ? is_local : !is_narrow && rows <= k_max_rows_by_accounts;
+        wanted_.only_threads() ? is_local_ : !is_narrow && rows <= k_max_rows_by_accounts;
     if (one_pass || by_candidates) {
       VARVE_ASSIGN(const bool in_order, check_order(rest));
       if (in_order && by_candidates) {
@@ -407,7 +407,7 @@ class LiveTableScan final : private FindingSink {
 Result<ScanSummary> scan_live_table(StoreView& archive, bool is_local, const TableRowMaker& maker,
                                     const ScanRequest& request, const ScanRequest& versions,
                                     BatchSink& sink, FindingSink& findings) {
-  return LiveTableScan(archive, maker, request, versions, sink, findings).run(versions, is_local);
+  return LiveTableScan(archive, is_local, maker, request, versions, sink, findings).run(versions);
 }
 
 }  // namespace varve::jss

@@ -77,6 +77,9 @@ void TableFold::begin(ScanRequest& log, const HiddenAccounts& hidden,
   log_ = log;
   hidden_ = hidden;
   last_sealed_seq_ = last_sealed_seq;
+  if (sort_) {
+    sort_.emplace(settings_);  // a remote scan starts again if the server has compacted meanwhile
+  }
 }
 
 bool TableFold::is_selected(const Batch& log, std::size_t row) const {

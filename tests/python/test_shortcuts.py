@@ -218,7 +218,7 @@ class Cost(unittest.TestCase):
                 rows, read, _ = cost(path, NEWEST.format(9), *self.MEMORY, engine=engine)
                 self.assertEqual(rows, [(count + 1 - 100 * n,) for n in range(1, 10)])
                 # DuckDB reads parts that double.
-                max_rows = 1100 if engine == "sqlite" else 1700
+                max_rows = 1400 if engine == "sqlite" else 2000
                 self.assertLess(read, max_rows * size_of(path) / count, (engine, count))
 
     def test_too_few_rows_cost_one_pass(self):

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The side index of a small archive. The input is one byte, which says whether the checksums are
 // made right, and then bytes that are XORed into the real index or replace it. Whatever the file
-// says, a lookup names only blocks that exist, and one that verifies answers every lookup.
+// says, a lookup names only blocks that exist, a prefix lies within its frame, and an index that
+// verifies answers every lookup.
 #include <algorithm>
 
 #include "base/checksum.hpp"
@@ -70,7 +71,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   base::Bytes file = (data[0] & 2) != 0 ? made.good : base::Bytes();
   file.resize(std::max(file.size(), size - 1));
   for (std::size_t at = 1; at < size; ++at) {
-    file[file.size() - at] ^= std::byte{data[at]};  // from the end, where the directory is
+    // From the start, where the annex is, or from the end, where the directory is.
+    const std::size_t place =
+        (data[0] & 4) != 0 ? (jss::k_index_header_bytes + at - 1) % file.size() : file.size() - at;
+    file[place] ^= std::byte{data[at]};
   }
   if ((data[0] & 1) != 0) {
     make_checksums_right(file, jss::IndexHeader::load(made.good.data()));
@@ -84,6 +88,13 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto blocks = index->blocks(made.keys);
     require(blocks || !verifies);
     require(!blocks || blocks->empty() || blocks->back() < made.segment->head.header.block_count);
+    const auto checksums = index->block_checksums(*made.segment);
+    require(checksums || !verifies || !index->has_annex());
+    for (std::size_t block = 0; checksums && block < made.segment->footer->index->size(); ++block) {
+      for (const jss::FramePrefix prefix : checksums->at(block).prefixes) {
+        require(prefix.bytes < made.segment->entry(block).compressed_size);
+      }
+    }
   }
   return 0;
 }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/time_text.hpp"
+#include "model/index_hints.hpp"
 #include "model/table_options.hpp"
 #include "query/duckdb_table.hpp"
 #include "query/duckdb_text.hpp"
@@ -104,16 +105,30 @@ Result<std::optional<std::int64_t>> time_parameter(DuckdbHandle info, const char
   return time->microseconds;
 }
 
-// The filter `uri` or `thread`, if `text` is one that the table has.
-std::optional<FilterTerm> lookup_term(const query::TableShape& shape, const std::string& table,
+// Nothing checks the rows of a filter again, and a lexicon's table would ignore this one.
+bool has_reference(const query::DuckdbTable& bound, const std::string& name) {
+  const query::TableShape& shape = bound.opened->shape(bound.kind);
+  if (!model::is_reference_column(name) || shape.schema->find(name) < 0) {
+    return false;
+  }
+  const auto view = bound.opened->view();
+  const auto* const table =
+      view ? dynamic_cast<const model::ReferringTable*>(view->get()) : nullptr;
+  return table != nullptr && table->is_builtin();
+}
+
+// The filter `uri` or `thread`, or a reference's column, if `text` is one that the table has.
+std::optional<FilterTerm> lookup_term(const query::DuckdbTable& bound, const std::string& table,
                                       const std::string& text) {
+  const query::TableShape& shape = bound.opened->shape(bound.kind);
   const std::string name = text.substr(0, text.find('='));
   const bool applies = name == "uri"
                            ? std::ranges::count(shape.columns, query::Pushdown::uri,
                                                 &query::TableColumn::pushdown) != 0
                            : name == "thread" && (table == "posts" || table == "posts_log");
-  return applies && name != text ? std::optional(FilterTerm{name, text.substr(name.size() + 1)})
-                                 : std::nullopt;
+  return (applies || has_reference(bound, name)) && name != text
+             ? std::optional(FilterTerm{name, text.substr(name.size() + 1)})
+             : std::nullopt;
 }
 
 Result<void> read_parameters(DuckdbHandle info, const Format& format, const std::string& table,
@@ -132,7 +147,7 @@ Result<void> read_parameters(DuckdbHandle info, const Format& format, const std:
   std::vector<std::string> uris;
   for (DuckdbIndex i = 0; filters.given() && i < filters.list_size(); ++i) {
     if (const Value filter(filters.child(i)); filter.given()) {
-      const auto lookup = lookup_term(shape, table, filter.text());
+      const auto lookup = lookup_term(bound, table, filter.text());
       VARVE_ASSIGN(FilterTerm term, lookup ? *lookup : filter_term(format, filter.text()));
       if (lookup && term.name == "uri") {
         uris.push_back(std::move(term.value));

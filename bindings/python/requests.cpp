@@ -8,6 +8,7 @@
 #include "base/time_text.hpp"
 #include "base/words.hpp"
 #include "encoders/report_json.hpp"
+#include "model/index_hints.hpp"
 #include "model/missing_product.hpp"
 #include "model/uri_option.hpp"
 #include "store/damage_advice.hpp"
@@ -134,6 +135,9 @@ ScanRequest request_of(const Format& format, const OpenOptions& options,
   }
   for (const std::string& root : arguments.thread_roots) {
     model::want_uri(request, root, model::k_threads_option);
+  }
+  for (const auto& [column, target] : arguments.references) {
+    model::want_reference(request, column, target);
   }
   return request;
 }

@@ -64,8 +64,9 @@ struct ScanArguments {
   std::string payload = "json";
   std::vector<std::string> columns;
   Words words;
-  std::vector<std::string> uris, thread_roots;  // the hints of model/uri_option.hpp
-  std::vector<std::string> empty_filters;       // names of filters that were given no value
+  std::vector<std::string> uris, thread_roots;                  // the hints of model/uri_option.hpp
+  std::vector<std::pair<std::string, std::string>> references;  // columns and their wanted values
+  std::vector<std::string> empty_filters;  // names of filters that were given no value
 
   bool selects_nothing() const { return schema_only || !empty_filters.empty(); }
 };

@@ -88,7 +88,7 @@ class SqliteExport final : public Exporter {
     for (const std::size_t at : columns_) {
       const query::Pushdown pushdown = shape.columns[at].pushdown;
       if (pushdown != query::Pushdown::nothing && pushdown != query::Pushdown::uri &&
-          pushdown != query::Pushdown::thread) {
+          pushdown != query::Pushdown::thread && pushdown != query::Pushdown::reference) {
         request.indexed.push_back(shape.columns[at].name);
       }
     }

@@ -13,6 +13,7 @@
 #include "engine/state_order.hpp"
 #include "model/descriptor.hpp"
 #include "model/extra_columns.hpp"
+#include "model/index_hints.hpp"
 #include "model/table_options.hpp"
 #include "model/uri_option.hpp"
 #include "query/report_rows.hpp"
@@ -73,6 +74,8 @@ std::vector<std::size_t> key_of(const Format& format, Face face, const Schema& s
 // Not filters of any format: they become the hints of model/uri_option.hpp.
 constexpr std::string_view k_uri_term = "uri";
 constexpr std::string_view k_thread_term = "thread";
+// The terms of a reference have the name of its column. So many occur in most blocks.
+constexpr std::size_t k_max_reference_terms = 4096;
 
 std::string account_in_uri(const std::string& uri) {
   constexpr std::string_view k_scheme = "at://";
@@ -142,6 +145,12 @@ void push_values(const TableColumn& column, const std::vector<std::string>& valu
       }
     }
   };
+  if (column.pushdown == Pushdown::reference) {
+    if (values.size() <= k_max_reference_terms) {
+      push(column.name, std::identity());
+    }
+    return;
+  }
   if (column.pushdown == Pushdown::uri) {
     push(column.filter->name, account_in_uri);
   }
@@ -149,12 +158,6 @@ void push_values(const TableColumn& column, const std::vector<std::string>& valu
        : column.pushdown == Pushdown::thread ? k_thread_term
                                              : column.filter->name,
        std::identity());
-}
-
-bool is_lookup(const Predicate& predicate) {
-  constexpr std::uint64_t k_max_seqs = 1000;
-  return has_term(predicate, "did") || has_term(predicate, k_thread_term) ||
-         (predicate.seq_last && *predicate.seq_last - predicate.seq_first.value_or(0) < k_max_seqs);
 }
 
 bool takes_ranges(const TableColumn& column) {
@@ -209,6 +212,10 @@ TableShape face_shape(const Format& format, Face face, const Schema& schema) {
     } else if ((field.name == "uri" || field.name == "reply_root_uri") &&
                account != format.filters().end()) {
       column.pushdown = field.name == "uri" ? Pushdown::uri : Pushdown::thread;
+      column.filter = &*account;
+    } else if (model::is_reference_column(field.name) && field.type == ColumnType::text &&
+               account != format.filters().end()) {
+      column.pushdown = Pushdown::reference;
       column.filter = &*account;
     } else if (has_ranges && format.has_seq() && field.name == "seq") {
       column.pushdown = Pushdown::seq;
@@ -309,6 +316,30 @@ const StoreSize& StoreTables::size() {
   return size_;
 }
 
+bool StoreTables::finds_references() {
+  std::call_once(asked_for_references_, [&] {
+    const auto opened = view();
+    const auto* const table =
+        opened ? dynamic_cast<const model::ReferringTable*>(opened->get()) : nullptr;
+    finds_references_ = table != nullptr && table->finds_references();
+  });
+  return finds_references_;
+}
+
+bool StoreTables::looks_up(const TableColumn& column) {
+  return column.pushdown == Pushdown::reference ? finds_references()
+                                                : column.pushdown != Pushdown::nothing;
+}
+
+bool StoreTables::is_lookup(const Predicate& predicate) {
+  constexpr std::uint64_t k_max_seqs = 1000;
+  return has_term(predicate, "did") || has_term(predicate, k_thread_term) ||
+         (predicate.seq_last &&
+          *predicate.seq_last - predicate.seq_first.value_or(0) < k_max_seqs) ||
+         (std::ranges::any_of(predicate.terms, model::is_reference_column, &FilterTerm::name) &&
+          finds_references());
+}
+
 double StoreTables::estimated_rows(TableKind kind, const Predicate& predicate) {
   constexpr double k_report_rows = 1000;
   constexpr double k_share_of_collection = 0.25;
@@ -375,10 +406,13 @@ Result<ScanRequest> StoreTables::scan_request(TableKind kind, const TableRequest
     if (term.name == k_uri_term || term.name == k_thread_term) {
       model::want_uri(out, term.value,
                       term.name == k_uri_term ? model::k_uris_option : model::k_threads_option);
+    } else if (model::is_reference_column(term.name)) {
+      model::want_reference(out, term.name, term.value);
     } else {
       out.predicate.terms.push_back(term);
     }
   }
+  out.options[model::k_stops_early_option] = "1";
   out.mapper = request.mapper;
   out.reverse = request.reverse;
   if (request.expected_rows != 0 && source_.open.options.contains(model::k_table_option)) {
@@ -399,8 +433,10 @@ Result<ScanRequest> StoreTables::scan_request(TableKind kind, const TableRequest
       out.columns.push_back(table.schema->fields[i].name);
     }
   }
-  if (out.columns.empty()) {
-    out.columns.push_back(table.schema->fields.front().name);  // none would mean all
+  if (out.columns.empty()) {  // none would mean all
+    // The first column of a typed table is its URI, which is costly to make.
+    const bool is_typed = source_.open.options.contains(model::k_table_option);
+    out.columns.push_back(table.schema->fields[is_typed ? table.order.value_or(0) : 0].name);
   }
   return out;
 }

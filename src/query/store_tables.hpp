@@ -26,8 +26,8 @@ inline constexpr TableKind k_table_kinds[] = {TableKind::log, TableKind::state, 
 std::string_view to_text(TableKind kind);
 
 // What a condition on a column can be turned into. A record's `uri` names its account, and a
-// post's `reply_root_uri` its thread.
-enum class Pushdown : std::uint8_t { nothing, seq, time, filter, uri, thread };
+// post's `reply_root_uri` its thread. For references, see model/index_hints.hpp.
+enum class Pushdown : std::uint8_t { nothing, seq, time, filter, uri, thread, reference };
 
 // A column of a table. Those of the schema come first, in its order; then, hidden, one for each
 // filter of the format that no column stands for (a condition on it is that filter), and in the log
@@ -39,7 +39,7 @@ struct TableColumn {
   bool is_line = false;
   bool is_argument = false;  // a hidden filter
   Pushdown pushdown = Pushdown::nothing;
-  const FilterSpec* filter = nullptr;  // if pushdown is filter, uri or thread
+  const FilterSpec* filter = nullptr;  // if pushdown is filter, uri, thread or reference
   bool takes_prefix = false;           // the filter takes "text.*"
 };
 
@@ -56,9 +56,6 @@ struct TableShape {
 // alternatives, so of two conditions on one filter only the first is pushed down.
 void push_values(const TableColumn& column, const std::vector<std::string>& values,
                  Predicate& predicate);
-
-// Whether the predicate names accounts, records, threads or a few seqs.
-bool is_lookup(const Predicate& predicate);
 
 // Whether the column's filter also takes ranges.
 bool takes_ranges(const TableColumn& column);
@@ -158,6 +155,11 @@ class StoreTables {
   // What streams read, one at a time: those of one view see the store as it was at one moment.
   Result<std::shared_ptr<StoreView>> view();
   const StoreSize& size();
+  // Whether naming a value of the column spares most of a scan. A reference does only with an
+  // index.
+  bool looks_up(const TableColumn& column);
+  // Whether the predicate names accounts, records, threads, such references or a few seqs.
+  bool is_lookup(const Predicate& predicate);
   // About how many rows of the table pass the predicate. Reads nothing from a remote store.
   double estimated_rows(TableKind kind, const Predicate& predicate);
   // The stream must not outlive the tables, nor the request's mapper the stream.
@@ -168,6 +170,7 @@ class StoreTables {
 
  private:
   explicit StoreTables(StoreSource source) : source_(std::move(source)), views_(source_) {}
+  bool finds_references();
   Predicate own_predicate(Face face) const;
   void warn_of_unused_filters(TableKind kind, FindingSink& findings) const;
   Result<ScanRequest> scan_request(TableKind kind, const TableRequest& request) const;
@@ -178,6 +181,8 @@ class StoreTables {
   std::vector<TableShape> shapes_;  // by TableKind
   std::once_flag measured_;
   StoreSize size_;
+  std::once_flag asked_for_references_;
+  bool finds_references_ = false;
 };
 
 }  // namespace varve::query

@@ -97,7 +97,8 @@ class Store {
     }
     return names;
   }
-  // For each column whose conditions can narrow a scan: "seq", "time", "uri", "thread" or a filter.
+  // For each column whose conditions can narrow a scan: "seq", "time", "uri", "thread", "reference"
+  // or a filter.
   std::map<std::string, std::string> pushdown(const ScanArguments& arguments) const {
     const Face face = request(arguments).face;
     const auto view = open();
@@ -114,6 +115,8 @@ class Store {
         columns[column.name] = "uri";
       } else if (column.pushdown == query::Pushdown::thread) {
         columns[column.name] = "thread";
+      } else if (column.pushdown == query::Pushdown::reference) {
+        columns[column.name] = "reference";
       }
     }
     return columns;
@@ -414,6 +417,7 @@ void define_reading(py::module_& module) {
       .def_readwrite("empty_filters", &ScanArguments::empty_filters)
       .def_readwrite("uris", &ScanArguments::uris)
       .def_readwrite("thread_roots", &ScanArguments::thread_roots)
+      .def_readwrite("references", &ScanArguments::references)
       .def_readwrite("words", &ScanArguments::words);
   py::class_<SharedFindings, std::shared_ptr<SharedFindings>>(module, "Findings")
       .def(py::init<>())

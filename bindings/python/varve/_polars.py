@@ -93,6 +93,14 @@ def _with_condition(scan: Scan, target: str, operator: str, value: Any) -> Scan:
     return scan
 
 
+def _with_references(scan: Scan, column: str, operator: str, value: Any) -> Scan:
+    """Values of one column are alternatives, so two conditions on it pass the rows of both."""
+    values = value if operator == "In" else [value]
+    if operator not in ("Eq", "In") or not all(isinstance(one, str) for one in values):
+        return scan
+    return scan._with(references=(*scan._request.references, *((column, one) for one in values)))
+
+
 def _with_numbers(scan: Scan, conditions: list[tuple[str, Any]]) -> Scan:
     """Values of one filter are alternatives, so all conditions on `number` become one range."""
     first, last = 0, 2**64 - 1
@@ -118,6 +126,8 @@ def narrowed(scan: Scan, predicate: polars.Expr) -> Scan:
     for column, operator, value in conditions:
         if targets.get(column) == "number":
             on_number.append((operator, value))
+        elif targets.get(column) == "reference":
+            scan = _with_references(scan, column, operator, value)
         elif column in targets:
             scan = _with_condition(scan, targets[column], operator, value)
     return _with_numbers(scan, on_number)
@@ -155,7 +165,8 @@ def lazy_frame(scan: Scan) -> polars.LazyFrame:
             read = narrowed(read, predicate)
         # A partition is a single segment, which cannot use the archive's index.
         request = read._request
-        in_parts = request.face == "log" and not (request.uris or request.thread_roots)
+        is_lookup = request.uris or request.thread_roots or request.references
+        in_parts = request.face == "log" and not is_lookup
         parts = read.partitions() if in_parts else [read]
         if predicate is not None and in_parts:
             parts[:1] = parts[0].partitions(_PREVIEW_PARTS)

@@ -102,6 +102,7 @@ class Request:
     dictionaries: bool = False
     uris: tuple[str, ...] = ()  # if there are any, a table has only these records
     thread_roots: tuple[str, ...] = ()  # likewise, only these posts and their replies
+    references: tuple[tuple[str, str], ...] = ()  # likewise, columns and their wanted values
 
     def native(self) -> _varve.ScanArguments:
         arguments = _varve.ScanArguments()

@@ -9,6 +9,7 @@
 #include "io/descriptor_limit.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/index/side_index.hpp"
+#include "jss/read/early_stop.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/log_scan.hpp"
 #include "jss/read/lookup.hpp"
@@ -153,6 +154,8 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   // A follower reads each block once, and must see where the log ends.
   const auto lookup = follower == nullptr ? Lookup::of(*archive_, request, log.row_query) : nullptr;
   wanted.plan.lookup = lookup.get();
+  const auto early_stop = EarlyStop::of(log);
+  wanted.early_stop = early_stop ? &*early_stop : nullptr;
   LogOrder order(*archive_, request.reverse);
   if (follower != nullptr) {
     wanted.holes = ArchiveSegments::Holes::none;  // the sink has the extent instead

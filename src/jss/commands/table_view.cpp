@@ -14,17 +14,20 @@
 #include "engine/scan_delivery.hpp"
 #include "jss/commands/deletions.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/index/side_index.hpp"
 #include "jss/lexicon/catalog.hpp"
 #include "jss/lexicon/table_versions.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/table_rows.hpp"
 #include "jss/read/filter.hpp"
+#include "jss/read/lookup.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/state/account_table.hpp"
 #include "jss/state/batch_conversion.hpp"
 #include "jss/state/live_table.hpp"
 #include "jss/state/wanted_records.hpp"
 #include "jss/write/record_note.hpp"
+#include "model/index_hints.hpp"
 #include "model/json_column.hpp"
 #include "model/option_values.hpp"
 #include "model/table_names.hpp"
@@ -124,7 +127,9 @@ class TableChanges final : public model::ChangeDecoder {
   Schema schema_;
 };
 
-class TableView final : public ColumnView, public model::ChangingTable {
+class TableView final : public ColumnView,
+                        public model::ChangingTable,
+                        public model::ReferringTable {
  public:
   TableView(std::unique_ptr<StoreView> store, TableSpec table)
       : ColumnView(std::move(store)),
@@ -135,6 +140,12 @@ class TableView final : public ColumnView, public model::ChangingTable {
   const Schema& schema(Face face) const override { return face == Face::log ? versions_ : live_; }
   std::unique_ptr<const model::ChangeDecoder> change_decoder() const override {
     return std::make_unique<TableChanges>(table_);
+  }
+
+  bool is_builtin() const override { return table_.is_builtin; }
+  bool finds_references() const override {
+    return table_.is_builtin && local_view() != nullptr &&
+           mostly_lists_references(local_view()->archive());
   }
 
   Result<Json> plan(const ScanRequest& request) override {
@@ -161,7 +172,10 @@ class TableView final : public ColumnView, public model::ChangingTable {
     }
     const TableRowMaker maker(earlier ? *earlier : table_, columns, request.columns);
     if (request.face == Face::state) {
-      const bool is_local = dynamic_cast<const View*>(&inner()) != nullptr;
+      const bool is_local = local_view() != nullptr;
+      if (is_local) {
+        avoid_unindexed_rounds(log, findings);
+      }
       return scan_live_table(inner(), is_local, maker, request, log, sink, findings);
     }
     model::ScanDelivery delivery(request, sink, findings, summary);
@@ -187,6 +201,22 @@ class TableView final : public ColumnView, public model::ChangingTable {
   }
 
  private:
+  const View* local_view() const { return dynamic_cast<const View*>(&inner()); }
+
+  // Without an index, each round of a live table for references would cost two scans.
+  void avoid_unindexed_rounds(ScanRequest& log, FindingSink& findings) const {
+    if (WantedReferences(log).empty() || log.options.contains(model::k_threads_option) ||
+        finds_references()) {
+      return;
+    }
+    log.options[k_unindexed_references_option] = "1";
+    const bool reads_all = !log.reverse && !log.predicate.seq_first && !log.predicate.since_us &&
+                           std::ranges::count(log.predicate.terms, "did", &FilterTerm::name) == 0;
+    if (auto slow = missing_references_warning(local_view()->archive()); slow && reads_all) {
+      findings.add(*std::move(slow));
+    }
+  }
+
   // The request for the rows of the archive's log that may be versions of the table's records.
   Result<ScanRequest> log_request(const ScanRequest& request) const {
     ScanRequest log = request;
@@ -198,6 +228,11 @@ class TableView final : public ColumnView, public model::ChangingTable {
     // A lexicon's column of the same name may mean anything.
     if (!table_.is_builtin || table_.collection != "app.bsky.feed.post") {
       log.options.erase(model::k_threads_option);
+    }
+    if (!table_.is_builtin) {
+      for (const std::string_view column : model::k_reference_columns) {
+        log.options.erase(model::reference_option(column));
+      }
     }
     std::vector<FilterTerm>& terms = log.predicate.terms;
     VARVE_ASSIGN(const RowFilter asked,

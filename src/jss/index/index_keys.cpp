@@ -16,10 +16,6 @@ namespace {
 constexpr std::int64_t k_punctual_before_us = 2'000'000;
 constexpr std::int64_t k_punctual_after_us = 10'000'000;
 
-IndexKey key_of_kind(std::uint64_t kind, std::string_view text) {
-  return {base::xxh3_64(base::as_bytes(text)) + kind};
-}
-
 bool is_punctual_create(const BlockColumns& block, std::size_t row, WitnessedRange findable) {
   if (block.kind[row] != static_cast<std::uint8_t>(Kind::create)) {
     return false;
@@ -33,11 +29,15 @@ bool is_punctual_create(const BlockColumns& block, std::size_t row, WitnessedRan
 
 }  // namespace
 
-IndexKey IndexKey::path(std::string_view uri) { return key_of_kind(1, uri); }
-IndexKey IndexKey::account(std::string_view did) { return key_of_kind(2, did); }
-IndexKey IndexKey::author(std::string_view did) { return key_of_kind(3, did); }
-IndexKey IndexKey::root(std::string_view uri) { return key_of_kind(4, uri); }
-IndexKey IndexKey::profile(std::string_view did) { return key_of_kind(5, did); }
+IndexKey IndexKey::numbered(std::uint64_t number, std::string_view text) {
+  return {base::xxh3_64(base::as_bytes(text)) + number};
+}
+
+IndexKey IndexKey::path(std::string_view uri) { return numbered(1, uri); }
+IndexKey IndexKey::account(std::string_view did) { return numbered(2, did); }
+IndexKey IndexKey::author(std::string_view did) { return numbered(3, did); }
+IndexKey IndexKey::root(std::string_view uri) { return numbered(4, uri); }
+IndexKey IndexKey::profile(std::string_view did) { return numbered(5, did); }
 
 std::optional<WitnessedRange> punctual_range(std::string_view rkey) {
   constexpr std::size_t k_tid_chars = 13;

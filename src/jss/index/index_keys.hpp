@@ -17,6 +17,8 @@ inline constexpr std::string_view k_indexed_profiles = "app.bsky.actor.profile";
 struct IndexKey {
   std::uint64_t hash = 0;
 
+  // `number`: the kind of key, as in the specification. See also references.hpp.
+  static IndexKey numbered(std::uint64_t number, std::string_view text);
   // Every commit of the record "at://DID/COLLECTION/RKEY", except its punctual creates.
   static IndexKey path(std::string_view uri);
   // Every identity, account and sync event of an account.

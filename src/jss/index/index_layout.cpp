@@ -3,11 +3,29 @@
 
 #include <algorithm>
 #include <bit>
+#include <utility>
 
+#include "base/assert.hpp"
 #include "base/checksum.hpp"
+#include "jss/codec/encode.hpp"
 #include "jss/codec/names.hpp"
 
 namespace varve::jss {
+
+namespace {
+
+constexpr std::size_t k_annex_head_bytes = 9;
+constexpr std::size_t k_annex_block_bytes = 29;
+
+std::uint64_t hash_block_index(const std::vector<IndexEntry>& entries) {
+  base::Bytes raw;
+  for (const IndexEntry& entry : entries) {
+    append_index_entry(raw, entry);
+  }
+  return base::xxh3_64(raw);
+}
+
+}  // namespace
 
 IndexCoding IndexCoding::of(const Header& segment) {
   // A live segment has a value for every fourth row, so one probe in 4,000 is a false hit.
@@ -37,6 +55,58 @@ std::array<std::byte, k_index_header_bytes> IndexHeader::encode(base::ByteSpan d
   checksum.update(directory);
   base::store_le(&raw[44], checksum.digest());
   return raw;
+}
+
+base::Bytes encode_annex(const std::vector<IndexEntry>& entries,
+                         const std::vector<BlockChecksums>& blocks) {
+  VARVE_ASSERT(blocks.size() == entries.size());
+  base::Bytes annex{k_annex_version};
+  base::ByteWriter writer(annex);
+  writer.u64le(hash_block_index(entries));
+  for (std::size_t block = 0; block < entries.size(); ++block) {
+    if (entries[block].event_count == 0) {
+      continue;
+    }
+    writer.u32le(blocks[block].bloom_crc);
+    for (const FramePrefix& prefix : blocks[block].prefixes) {
+      writer.u32le(prefix.bytes);
+      writer.u32le(prefix.crc);
+    }
+    writer.u8(blocks[block].deletes_account ? 1 : 0);
+  }
+  return annex;
+}
+
+std::size_t annex_bytes(const std::vector<IndexEntry>& entries) {
+  const auto empty = std::ranges::count(entries, 0U, &IndexEntry::event_count);
+  return k_annex_head_bytes +
+         (entries.size() - static_cast<std::size_t>(empty)) * k_annex_block_bytes;
+}
+
+std::optional<std::vector<BlockChecksums>> decode_annex(const std::vector<IndexEntry>& entries,
+                                                        base::ByteSpan annex) {
+  VARVE_ASSERT(annex.size() >= annex_bytes(entries));
+  if (annex[0] != k_annex_version || base::u64le(&annex[1]) != hash_block_index(entries)) {
+    return std::nullopt;
+  }
+  std::size_t at = k_annex_head_bytes;
+  const auto next = [&] { return base::u32le(&annex[std::exchange(at, at + 4)]); };
+  std::vector<BlockChecksums> blocks(entries.size());
+  for (std::size_t block = 0; block < entries.size(); ++block) {
+    if (entries[block].event_count == 0) {
+      continue;
+    }
+    blocks[block].bloom_crc = next();
+    for (FramePrefix& prefix : blocks[block].prefixes) {
+      prefix.bytes = next();
+      prefix.crc = next();
+      if (prefix.bytes >= entries[block].compressed_size) {
+        return std::nullopt;
+      }
+    }
+    blocks[block].deletes_account = annex[at++] != std::byte{0};
+  }
+  return blocks;
 }
 
 Result<std::uint64_t> hash_frame_ends(const OpenSegment& segment) {

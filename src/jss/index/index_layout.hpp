@@ -5,6 +5,8 @@
 //
 // A value is the top bits of a key's salted hash, followed by a block's number. The values ascend
 // through the file. A page's first value is in the directory, and the page holds the differences.
+// The first pages have only that one value each, and carry the annex: checksums of parts of the
+// segment, with which a reader can verify those parts without reading the rest.
 #pragma once
 
 #include <array>
@@ -12,7 +14,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "jss/codec/frame_prefix.hpp"
 #include "jss/index/index_keys.hpp"
 #include "jss/read/archive.hpp"
 
@@ -29,6 +33,11 @@ inline constexpr std::size_t k_index_page_bytes = 1024;
 inline constexpr std::size_t k_index_directory_entry_bytes = 12;
 // More than 400 million values, and a directory of 48 MiB.
 inline constexpr std::uint32_t k_max_index_pages = std::uint32_t{1} << 22;
+
+// A page of the annex begins with the difference of zero that ends its values.
+inline constexpr std::size_t k_annex_bytes_per_page = k_index_page_bytes - 1;
+// The annex's first byte. It also says that the index lists references.
+inline constexpr std::byte k_annex_version{1};
 
 // The reasons why an index cannot be used, which are also the codes of findings.
 inline constexpr const char* k_index_missing = "index-missing";
@@ -67,6 +76,22 @@ struct IndexPage {
   std::uint64_t first_value = 0;
   std::uint32_t crc = 0;
 };
+
+// What the annex says about one block.
+struct BlockChecksums {
+  std::uint32_t bloom_crc = 0;
+  FramePrefixes prefixes = {};
+  bool deletes_account = false;  // only its payloads can show that
+};
+
+// `blocks` has an element for each of `entries`, the segment's block index.
+base::Bytes encode_annex(const std::vector<IndexEntry>& entries,
+                         const std::vector<BlockChecksums>& blocks);
+std::size_t annex_bytes(const std::vector<IndexEntry>& entries);
+// `annex` has at least annex_bytes(). Nullopt if it was made for another block index, or is
+// invalid.
+std::optional<std::vector<BlockChecksums>> decode_annex(const std::vector<IndexEntry>& entries,
+                                                        base::ByteSpan annex);
 
 // The hash of the content checksums with which the frames of a trusted segment end. Two histories
 // can have the same header and footer, since no checksum there covers a row.

@@ -90,7 +90,7 @@ class IndexUpkeep {
     if (index->header().segment_modified_ns != archive_->members()[member].identity.modified_ns) {
       return false;
     }
-    if (!index->lists_profiles()) {
+    if (!index->lists_profiles() || !index->has_annex()) {
       return false;
     }
     if (!options_.verify) {

@@ -11,7 +11,9 @@
 #include "io/small_file.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/index/references.hpp"
 #include "jss/read/segment_directory.hpp"
+#include "jss/state/tombstones.hpp"
 #include "jss/write/rewrite.hpp"
 
 namespace varve::jss {
@@ -21,31 +23,26 @@ namespace {
 // Turns ascending values into the pages and the directory of an index.
 class IndexPages {
  public:
-  explicit IndexPages(io::File& file) : file_(file) {}
+  IndexPages(io::File& file, const IndexCoding& coding, base::ByteSpan annex)
+      : file_(file),
+        annex_(annex),
+        filler_step_(std::uint64_t{1} << coding.block_bits),
+        fillers_end_((annex.size() + k_annex_bytes_per_page - 1) / k_annex_bytes_per_page *
+                     filler_step_) {}
 
+  // Each page of the annex needs a value, so as many fillers are merged in.
   Result<void> add(std::uint64_t value) {
-    VARVE_ENSURE(directory_.empty() || value > last_);
-    const std::size_t before = pending_.size();
-    std::uint64_t step = value - std::exchange(last_, value);
-    for (; step >= 0x80; step >>= 7) {
-      pending_.push_back(static_cast<std::byte>(step | 0x80));
+    for (; filler_ < fillers_end_ && filler_ <= value; filler_ += filler_step_) {
+      if (filler_ != value) {
+        VARVE_TRY(append(filler_));
+      }
     }
-    pending_.push_back(static_cast<std::byte>(step));
-    if (!directory_.empty() && pending_.size() <= page_begin_ + k_index_page_bytes) {
-      return {};
-    }
-    pending_.resize(before);  // the value begins a page instead
-    if (!directory_.empty()) {
-      pending_.resize(page_begin_ + k_index_page_bytes);
-      end_page();
-    }
-    directory_.resize(directory_.size() + k_index_directory_entry_bytes);
-    base::store_le(&directory_[directory_.size() - k_index_directory_entry_bytes], value);
-    return pending_.size() >= k_write_bytes ? write() : Result<void>();
+    return append(value);
   }
 
   // Returns the file's size.
   Result<std::uint64_t> finish(IndexHeader header) {
+    VARVE_ENSURE(annex_.empty());
     if (directory_.size() / k_index_directory_entry_bytes > k_max_index_pages) {
       return fail(ErrorCode::limit, "limit", "the segment has too many rows to index",
                   file_.path());
@@ -64,6 +61,33 @@ class IndexPages {
  private:
   static constexpr std::size_t k_write_bytes = std::size_t{256} << 10;
 
+  Result<void> append(std::uint64_t value) {
+    VARVE_ENSURE(directory_.empty() || value > last_);
+    const std::size_t before = pending_.size();
+    base::ByteWriter page(pending_);
+    page.varint(value - std::exchange(last_, value));
+    if (!directory_.empty() && pending_.size() <= page_begin_ + k_index_page_bytes) {
+      return {};
+    }
+    pending_.resize(before);  // the value begins a page instead
+    if (!directory_.empty()) {
+      pending_.resize(page_begin_ + k_index_page_bytes);
+      end_page();
+    }
+    directory_.resize(directory_.size() + k_index_directory_entry_bytes);
+    base::store_le(&directory_[directory_.size() - k_index_directory_entry_bytes], value);
+    if (pending_.size() >= k_write_bytes) {
+      VARVE_TRY(write());
+    }
+    if (!annex_.empty()) {
+      const std::size_t bytes = std::min(annex_.size(), k_annex_bytes_per_page);
+      page.u8(0);
+      page.bytes(annex_.first(bytes));
+      page.zeros(k_annex_bytes_per_page - bytes);
+      annex_ = annex_.subspan(bytes);
+    }
+    return {};
+  }
   void end_page() {
     base::store_le(&directory_[directory_.size() - sizeof(std::uint32_t)],
                    base::crc32c(base::ByteSpan(pending_).subspan(page_begin_)));
@@ -78,6 +102,10 @@ class IndexPages {
   }
 
   io::File& file_;
+  base::ByteSpan annex_;  // the part that is in no page yet
+  std::uint64_t filler_step_;
+  std::uint64_t fillers_end_;
+  std::uint64_t filler_ = 0;  // the next one
   std::uint64_t written_ = k_index_header_bytes;
   base::Bytes pending_;
   std::size_t page_begin_ = 0;  // in pending_
@@ -93,7 +121,10 @@ IndexWriter::IndexWriter(const Header& segment, std::size_t max_values)
       max_values_(std::max<std::size_t>(max_values, 8)) {}
 
 void IndexWriter::add(const BlockColumns& block, const IndexEntry& entry,
-                      const std::vector<bool>& dropped) {
+                      const std::vector<bool>& dropped, base::ByteSpan stored) {
+  const auto number = static_cast<std::uint32_t>(blocks_.size());
+  BlockChecksums& checksums = blocks_.emplace_back();
+  checksums.prefixes = find_prefixes(stored.subspan(k_length_prefix_bytes), block, dropped);
   const WitnessedRange findable{std::max(times_.first_us, entry.min_witnessed_at),
                                 std::min(times_.last_us, entry.max_witnessed_at)};
   std::vector<IndexKey> keys;
@@ -101,11 +132,15 @@ void IndexWriter::add(const BlockColumns& block, const IndexEntry& entry,
     if (!dropped.empty() && dropped[row]) {
       continue;
     }
+    if (block.kind[row] == static_cast<std::uint8_t>(Kind::account) &&
+        ends_account(block.kind[row], base::as_bytes(block.payload.at(row)))) {
+      checksums.deletes_account = true;
+    }
     keys.clear();
     append_index_keys(block, row, findable, keys);
+    append_reference_keys(block, row, keys);
     for (const IndexKey key : keys) {
-      if (const std::uint64_t value = coding_.value(key, blocks_added_);
-          begin_ <= value && value < end_) {
+      if (const std::uint64_t value = coding_.value(key, number); begin_ <= value && value < end_) {
         values_.push_back(value);
       }
       if (values_.size() == max_values_) {
@@ -117,7 +152,6 @@ void IndexWriter::add(const BlockColumns& block, const IndexEntry& entry,
       }
     }
   }
-  ++blocks_added_;
 }
 
 void IndexWriter::sort_values() {
@@ -127,14 +161,27 @@ void IndexWriter::sort_values() {
 
 Result<void> IndexWriter::collect(const OpenSegment& segment, unsigned threads) {
   values_.clear();
-  blocks_added_ = 0;
+  blocks_.clear();
   end_ = UINT64_MAX;
   return each_block(
       segment, all_blocks(segment), threads, [](BlockWork&, base::ZstdEncoder&) {},
       [&](BlockWork& work) -> Result<bool> {
-        add(work.block.columns, work.entry, {});
+        add(work.block.columns, work.entry, {}, work.frame);
         return true;
       });
+}
+
+Result<base::Bytes> IndexWriter::make_annex(const OpenSegment& segment) {
+  if (blocks_.empty()) {
+    return base::Bytes();  // a page needs a value, and a value needs a block
+  }
+  base::Bytes bloom(segment.footer->bloom_size_bytes);
+  for (std::uint32_t block = 0; block < blocks_.size(); ++block) {
+    VARVE_TRY(
+        segment.file->read(bloom, block_bloom_offset(segment.head.header, *segment.footer, block)));
+    blocks_[block].bloom_crc = base::crc32c(bloom);
+  }
+  return encode_annex(*segment.footer->index, blocks_);
 }
 
 Result<std::uint64_t> IndexWriter::publish(const OpenSegment& segment, const io::Directory& home,
@@ -144,16 +191,17 @@ Result<std::uint64_t> IndexWriter::publish(const OpenSegment& segment, const io:
   const auto target = index_name(name);
   VARVE_ENSURE(segment.trusted() && target.has_value());
   // The coding changes when a compaction takes the number of rows below a power of two.
-  if (blocks_added_ != header.block_count || coding_ != IndexCoding::of(header)) {
+  if (blocks_.size() != header.block_count || coding_ != IndexCoding::of(header)) {
     *this = IndexWriter(header, max_values_);
     VARVE_TRY(collect(segment, threads));
   }
   VARVE_ASSIGN(const std::uint64_t frames_hash, hash_frame_ends(segment));
+  VARVE_ASSIGN(const base::Bytes annex, make_annex(segment));
   VARVE_ASSIGN(auto staged,
                io::StagedFile::take_up(folder, *target + std::string(k_temporary_suffix)));
   VARVE_TRY(staged.file().truncate(0));
   VARVE_TRY(io::take_after(staged.file(), home, name, io::MadeFor::reading));
-  IndexPages pages(staged.file());
+  IndexPages pages(staged.file(), coding_, annex);
   for (;;) {
     sort_values();
     for (const std::uint64_t value : values_) {

@@ -2,7 +2,7 @@
 // Writes and removes the side index of one segment.
 //
 // 1. Collect the values of all rows. If there are too many, keep only the lowest.
-// 2. Sort them, and append their pages to a temporary file.
+// 2. Sort them, and append their pages to a temporary file. The first pages take the annex.
 // 3. If values were left out, read the segment again for the next ones.
 // 4. Write the directory and the header, sync, and rename.
 //
@@ -21,8 +21,8 @@
 
 namespace varve::jss {
 
-// 16 MiB, which is enough for one pass over a segment of 256 MiB of the live network.
-inline constexpr std::size_t k_max_index_values = std::size_t{1} << 21;
+// 32 MiB, which is enough for one pass over a segment of 256 MiB of the live network.
+inline constexpr std::size_t k_max_index_values = std::size_t{1} << 22;
 
 class IndexWriter {
  public:
@@ -30,8 +30,9 @@ class IndexWriter {
   explicit IndexWriter(const Header& segment, std::size_t max_values = k_max_index_values);
 
   // Optional, for a caller that decodes every block anyway, in order. Leaves out the rows that
-  // `dropped` marks; it may be empty.
-  void add(const BlockColumns& block, const IndexEntry& entry, const std::vector<bool>& dropped);
+  // `dropped` marks; it may be empty. `stored`: the length prefix and frame of the other rows.
+  void add(const BlockColumns& block, const IndexEntry& entry, const std::vector<bool>& dropped,
+           base::ByteSpan stored);
 
   // Durably replaces the index of a trusted segment, which is `name` in `home`, and returns its
   // size. ErrorCode::locked if another process writes that index, or has replaced the segment.
@@ -42,12 +43,13 @@ class IndexWriter {
  private:
   void sort_values();
   Result<void> collect(const OpenSegment& segment, unsigned threads);
+  Result<base::Bytes> make_annex(const OpenSegment& segment);
 
   IndexCoding coding_;
   WitnessedRange times_;
   std::size_t max_values_;
-  std::uint32_t blocks_added_ = 0;
-  std::uint64_t begin_ = 0;  // values_ holds the values in [begin_, end_)
+  std::vector<BlockChecksums> blocks_;  // those that were added
+  std::uint64_t begin_ = 0;             // values_ holds the values in [begin_, end_)
   std::uint64_t end_ = UINT64_MAX;
   std::vector<std::uint64_t> values_;
 };

@@ -12,6 +12,28 @@
 
 namespace varve::jss {
 
+namespace {
+
+bool begins_annex(base::ByteSpan page) {
+  return page.size() >= 2 && page[0] == std::byte{0} && page[1] == k_annex_version;
+}
+
+// Whether is_usable(folder, member) holds for nearly all sealed bytes.
+bool holds_for_most_bytes(const Archive& archive, const auto& is_usable) {
+  constexpr std::uint64_t k_min_indexed_per_unindexed_byte = 4;
+  const auto folder = open_index_folder(archive);
+  std::uint64_t indexed_bytes = 0;
+  std::uint64_t other_bytes = 0;
+  for (std::size_t member = 0; folder && member < archive.members().size(); ++member) {
+    if (const Member& known = archive.members()[member]; known.head.state != SegmentState::active) {
+      (is_usable(*folder, member) ? indexed_bytes : other_bytes) += known.identity.size_bytes;
+    }
+  }
+  return indexed_bytes > k_min_indexed_per_unindexed_byte * other_bytes;
+}
+
+}  // namespace
+
 std::unique_ptr<io::Directory> open_index_folder(const Archive& archive) {
   if (!archive.is_directory() || io::ability<UnpinnableFiles>(archive.files()) != nullptr) {
     return nullptr;
@@ -80,15 +102,21 @@ Result<void> SideIndex::read_directory() {
   return {};
 }
 
-Result<void> SideIndex::read_page(std::size_t page, std::vector<std::uint64_t>& values) const {
+Result<base::ByteSpan> SideIndex::read_checked(std::size_t page, PageBuffer& buffer) const {
   const std::uint64_t offset = k_index_header_bytes + page * k_index_page_bytes;
-  std::array<std::byte, k_index_page_bytes> buffer{};
   const auto bytes =
       std::span(buffer).first(std::min<std::uint64_t>(buffer.size(), directory_offset_ - offset));
   VARVE_TRY(read(bytes, offset));
   if (base::crc32c(bytes) != pages_[page].crc) {
     return damaged(offset, "checksum mismatch in a page of the index");
   }
+  return base::ByteSpan(bytes);
+}
+
+Result<void> SideIndex::read_page(std::size_t page, std::vector<std::uint64_t>& values) const {
+  const std::uint64_t offset = k_index_header_bytes + page * k_index_page_bytes;
+  PageBuffer buffer{};
+  VARVE_ASSIGN(const base::ByteSpan bytes, read_checked(page, buffer));
   const std::uint64_t end = page + 1 < pages_.size() ? pages_[page + 1].first_value : UINT64_MAX;
   const std::uint32_t block_mask = coding_.last_block();
   values.clear();
@@ -145,11 +173,45 @@ bool SideIndex::lists_profiles() const {
   return read_page(pages_.size() - 1, values) && values.back() == coding_.profiles_mark();
 }
 
+bool SideIndex::has_annex() const {
+  if (pages_.empty()) {
+    return block_count_ == 0;
+  }
+  PageBuffer buffer{};
+  const auto first = read_checked(0, buffer);
+  return first && begins_annex(*first);
+}
+
+Result<std::vector<BlockChecksums>> SideIndex::block_checksums(const OpenSegment& segment) const {
+  if (!describes(segment.head)) {
+    return stale();
+  }
+  const std::vector<IndexEntry>& entries = *segment.footer->index;
+  const std::size_t wanted_bytes = annex_bytes(entries);
+  base::Bytes annex;
+  PageBuffer buffer{};
+  for (std::size_t page = 0; page < pages_.size() && annex.size() < wanted_bytes; ++page) {
+    VARVE_ASSIGN(const base::ByteSpan bytes, read_checked(page, buffer));
+    if (bytes.size() != k_index_page_bytes || bytes.front() != std::byte{0}) {
+      break;
+    }
+    annex.insert(annex.end(), bytes.begin() + 1, bytes.end());
+  }
+  auto blocks = annex.size() >= wanted_bytes ? decode_annex(entries, annex) : std::nullopt;
+  if (!blocks) {
+    return damaged(k_index_header_bytes, "the index's checksums of blocks do not fit the segment");
+  }
+  return *std::move(blocks);
+}
+
 Result<void> SideIndex::verify(const OpenSegment& segment) const {
   VARVE_TRY(compare_frames(segment));
   std::vector<std::uint64_t> values;
   for (std::size_t page = 0; page < pages_.size(); ++page) {
     VARVE_TRY(read_page(page, values));
+  }
+  if (block_count_ != 0 && has_annex()) {
+    VARVE_TRY(block_checksums(segment));
   }
   return {};
 }
@@ -182,17 +244,20 @@ std::unexpected<Error> SideIndex::stale() const {
 }
 
 bool is_mostly_indexed(Archive& archive) {
-  constexpr std::uint64_t k_min_indexed_per_unindexed_byte = 4;
-  const auto folder = open_index_folder(archive);
-  std::uint64_t indexed_bytes = 0;
-  std::uint64_t other_bytes = 0;
-  for (std::size_t member = 0; folder && member < archive.members().size(); ++member) {
-    if (const Member& known = archive.members()[member]; known.head.state != SegmentState::active) {
-      const bool is_usable = SideIndex::open(*folder, archive, member).has_value();
-      (is_usable ? indexed_bytes : other_bytes) += known.identity.size_bytes;
-    }
-  }
-  return indexed_bytes > k_min_indexed_per_unindexed_byte * other_bytes;
+  return holds_for_most_bytes(archive, [&](const io::Directory& folder, std::size_t member) {
+    return SideIndex::open(folder, archive, member).has_value();
+  });
+}
+
+bool mostly_lists_references(const Archive& archive) {
+  return holds_for_most_bytes(archive, [&](const io::Directory& folder, std::size_t member) {
+    const Member& known = archive.members()[member];
+    const auto file = folder.open_file(index_name(known.label).value_or(""), io::OpenMode::read);
+    std::array<std::byte, k_index_header_bytes + 2> start{};
+    return file && (*file)->read_at(start, 0) == start.size() &&
+           IndexHeader::load(start.data()).segment_hash == base::xxh3_64(known.head.raw) &&
+           begins_annex(base::ByteSpan(start).subspan(k_index_header_bytes));
+  });
 }
 
 std::optional<Finding> check_index(Archive& archive, std::size_t member, const OpenSegment& segment,

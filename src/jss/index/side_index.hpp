@@ -5,6 +5,7 @@
 // reads the segment as if it had none.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -43,6 +44,13 @@ class SideIndex {
   // page, and is false if that is damaged.
   bool lists_profiles() const;
 
+  // Whether it has block_checksums() and lists the keys of references.hpp, which an index of
+  // release 0.7 does not. Reads the first page, and is false if that is damaged.
+  bool has_annex() const;
+  // One for each block of a segment that has a block index. Success verifies that block index, so
+  // the footer's own checksum need not have been compared.
+  Result<std::vector<BlockChecksums>> block_checksums(const OpenSegment& segment) const;
+
   // Checks every byte of the index, and that it was built from these very frames.
   Result<void> verify(const OpenSegment& segment) const;
 
@@ -52,8 +60,12 @@ class SideIndex {
   }
 
  private:
+  using PageBuffer = std::array<std::byte, k_index_page_bytes>;
+
   SideIndex() = default;
   Result<void> read_directory();
+  // The page's bytes, in `buffer`, once they match their checksum.
+  Result<base::ByteSpan> read_checked(std::size_t page, PageBuffer& buffer) const;
   // Replaces `values` by those of a page.
   Result<void> read_page(std::size_t page, std::vector<std::uint64_t>& values) const;
   Result<void> compare_frames(const OpenSegment& segment) const;
@@ -72,6 +84,9 @@ class SideIndex {
 // Whether nearly all sealed bytes have a usable index, so that several lookups cost less than a
 // scan. Reads the directory of each index.
 bool is_mostly_indexed(Archive& archive);
+
+// Likewise for indexes that list references. It is an estimate from the first bytes of each.
+bool mostly_lists_references(const Archive& archive);
 
 // What `verify` reports about the index of an intact member: a warning if it is damaged, a note if
 // it is stale. With `quick`, its pages are not read.

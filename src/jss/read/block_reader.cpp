@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/checksum.hpp"
+
 namespace varve::jss {
 
 namespace {
@@ -71,6 +73,21 @@ Result<std::optional<Fault>> BlockReader::attempt(const SegmentFile& file, const
   VARVE_TRY(file.read(bytes, frame.zstd_offset()));
   frame_ = bytes;
   return decoder_.decode(frame_, max_memory_bytes_, block);
+}
+
+bool BlockReader::read_prefix(const SegmentFile& file, const IndexEntry& entry, FramePrefix prefix,
+                              LastColumn last, Block& block) {
+  // A block above the memory limit is refused with or without an index.
+  if (prefix.bytes == 0 ||
+      std::max(entry.compressed_size, entry.uncompressed_size) > max_memory_bytes_) {
+    return false;
+  }
+  frame_ = {};
+  memory_.resize(std::max<std::size_t>(memory_.size(), prefix.bytes));
+  const auto bytes = std::span(memory_).first(prefix.bytes);
+  return file.read(bytes, entry.offset + k_length_prefix_bytes) &&
+         base::crc32c(bytes) == prefix.crc &&
+         decode_prefix(bytes, last, max_memory_bytes_, decoder_, block);
 }
 
 Result<std::optional<Finding>> BlockReader::read(const OpenSegment& segment, const FrameRef& frame,

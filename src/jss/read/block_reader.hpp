@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "jss/codec/block.hpp"
+#include "jss/codec/frame_prefix.hpp"
 #include "jss/read/archive.hpp"
 
 namespace varve::jss {
@@ -25,6 +26,10 @@ class BlockReader {
   // meanwhile is read again once before it is called damaged.
   Result<std::optional<Finding>> read(const OpenSegment& segment, const FrameRef& frame,
                                       std::uint64_t index, Block& block);
+  // Decodes the columns up to `last` from a verified prefix of a sealed block. False if that fails
+  // for any reason, which read() then reports if it is the segment's fault.
+  bool read_prefix(const SegmentFile& file, const IndexEntry& entry, FramePrefix prefix,
+                   LastColumn last, Block& block);
   // Decodes a frame that came from elsewhere.
   std::optional<Fault> decode(base::ByteSpan bytes, Block& block) {
     return decoder_.decode(bytes, max_memory_bytes_, block);

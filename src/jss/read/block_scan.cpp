@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "jss/read/active_bounds.hpp"
+#include "jss/read/early_stop.hpp"
 #include "jss/read/lookup.hpp"
 #include "jss/read/segment_gap.hpp"
 
@@ -92,6 +93,9 @@ Result<std::optional<SegmentBlocks>> ArchiveSegments::next() {
   skip_active_blocks(archive_, member, query_, out);
   if (options_.plan.lookup != nullptr) {
     options_.plan.lookup->make_do_without_index(member, out);
+  }
+  if (options_.early_stop != nullptr) {
+    options_.early_stop->apply(archive_, member, out);
   }
   const MemberPlan& plan = out.plan;
   if (!options_.reverse && !plan.frames.empty() &&

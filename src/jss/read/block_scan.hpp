@@ -23,6 +23,8 @@
 
 namespace varve::jss {
 
+class EarlyStop;
+
 // The blocks that a scan reads of one segment.
 struct SegmentBlocks {
   std::string name;  // as in Member
@@ -74,8 +76,9 @@ class ArchiveSegments final : public SegmentSource {
   struct Options {
     PlanOptions plan = {};
     bool reverse = false;
-    Holes holes = Holes::unrecorded;  // which of them become findings
-    Place start = {};                 // of a forward scan
+    Holes holes = Holes::unrecorded;        // which of them become findings
+    Place start = {};                       // of a forward scan
+    const EarlyStop* early_stop = nullptr;  // may be null
   };
 
   ArchiveSegments(Archive& archive, const RowQuery& query, const Options& options)

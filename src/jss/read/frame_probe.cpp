@@ -5,6 +5,7 @@
 
 #include "base/assert.hpp"
 #include "base/compression.hpp"
+#include "jss/codec/frame_prefix.hpp"
 
 namespace varve::jss {
 
@@ -13,7 +14,6 @@ namespace {
 constexpr std::uint64_t k_zstd_max_header_bytes = 18;
 constexpr std::uint64_t k_zstd_block_header_bytes = 3;
 constexpr std::uint64_t k_zstd_checksum_bytes = 4;
-constexpr std::uint32_t k_zstd_max_block_bytes = 128 * 1024;
 // The descriptors of a frame with a window of 128 KiB, and neither a size nor a checksum.
 constexpr std::uint16_t k_one_block_descriptors = 0x3800;
 constexpr std::size_t k_max_probe_bytes = 64;

@@ -4,9 +4,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/checksum.hpp"
 #include "engine/row_batcher.hpp"
 #include "io/ability.hpp"
-#include "jss/index/side_index.hpp"
+#include "jss/index/references.hpp"
 #include "jss/read/active_bounds.hpp"
 #include "jss/read/archive_memory.hpp"
 #include "model/uri_option.hpp"
@@ -21,16 +22,29 @@ constexpr std::uint64_t k_slow_lookup_bytes = std::uint64_t{64} << 20;
 // once, so that its next lookup reads no bloom filter and no block in vain.
 constexpr std::size_t k_many_accounts = 16;
 
-Finding missing_index_warning(const Archive& archive) {
+Finding missing_index_warning(const Archive& archive, bool of_references) {
   Finding slow;
   slow.severity = Severity::warning;
   slow.code = model::k_no_index_code;
-  slow.message = "this lookup is slow because segments have no index; run `varve index " +
-                 archive.path() + "`";
+  slow.message = std::string("this lookup is slow because segments have no index") +
+                 (of_references ? " of references" : "") + "; run `varve index " + archive.path() +
+                 "`";
   return slow;
 }
 
 }  // namespace
+
+std::optional<Finding> missing_references_warning(const Archive& archive) {
+  std::uint64_t sealed_bytes = 0;
+  for (const Member& member : archive.members()) {
+    sealed_bytes += member.head.state == SegmentState::sealed ? member.identity.size_bytes : 0;
+  }
+  if (sealed_bytes < k_slow_lookup_bytes || !archive.is_directory() ||
+      io::ability<UnpinnableFiles>(archive.files()) != nullptr) {
+    return std::nullopt;
+  }
+  return missing_index_warning(archive, true);
+}
 
 std::unique_ptr<Lookup> Lookup::of(Archive& archive, const ScanRequest& request,
                                    const RowQuery& query) {
@@ -49,6 +63,10 @@ std::unique_ptr<Lookup> Lookup::of(Archive& archive, const ScanRequest& request,
   }
   if (lookup->keys_.empty()) {
     lookup->add_filtered_accounts(request.predicate);
+  }
+  if (lookup->keys_.empty()) {  // last, because an older index serves only the others
+    lookup->keys_ = WantedReferences(request).keys();
+    lookup->needs_commits_ = lookup->needs_references_ = true;
   }
   if (lookup->keys_.empty()) {
     return nullptr;
@@ -116,22 +134,25 @@ std::span<const Lookup::PunctualCreate> Lookup::creates_within(const auto& bound
           })};
 }
 
-std::optional<std::vector<std::uint32_t>> Lookup::nominate(std::size_t member) const {
+std::optional<Nomination> Lookup::nominate(std::size_t member) const {
   if (indexes_ == nullptr) {
     return std::nullopt;
   }
-  const auto index = SideIndex::open(*indexes_, archive_, member);
-  if (!index || (needs_profiles_ && !index->lists_profiles())) {
+  auto index = SideIndex::open(*indexes_, archive_, member);
+  if (!index || (needs_profiles_ && !index->lists_profiles()) ||
+      (needs_references_ && !index->has_annex())) {
     return std::nullopt;
   }
   auto listed = index->blocks(keys_);
-  return listed ? std::optional(*std::move(listed)) : std::nullopt;
+  if (!listed) {
+    return std::nullopt;
+  }
+  return Nomination{*std::move(index), *std::move(listed)};
 }
 
-bool Lookup::excludes(const Member& member,
-                      const std::optional<std::vector<std::uint32_t>>& nominated) const {
+bool Lookup::excludes(const Member& member, const std::optional<Nomination>& nominated) const {
   if (nominated) {
-    return nominated->empty() && creates_within(member.head.header).empty();
+    return nominated->blocks.empty() && creates_within(member.head.header).empty();
   }
   const LearnedKeys* const learned = learned_keys(member);
   std::uint64_t rows = 0;
@@ -144,8 +165,44 @@ bool Lookup::excludes(const Member& member,
   return rows != 0 && rows == member.head.header.event_count;
 }
 
-Result<std::vector<std::uint32_t>> Lookup::blocks(
-    const OpenSegment& segment, const std::vector<std::uint32_t>& nominated) const {
+std::optional<MemberPlan> Lookup::plan_by_checksums(std::size_t member, const Nomination& nominated,
+                                                    const WalkOptions& options) const {
+  const Member& known = archive_.members()[member];
+  if (known.hash_holds || (archive_.memory() != nullptr && archive_.memory()->footer(known))) {
+    return std::nullopt;  // the footer is verified already
+  }
+  MemberPlan plan;
+  plan.segment = archive_.open_file(member).value_or(nullptr);
+  if (!plan.segment || !nominated.index.describes(plan.segment->head)) {
+    return std::nullopt;
+  }
+  OpenSegment& segment = *plan.segment;
+  segment.findings = segment.head.oddities;
+  const FooterOptions unverified{
+      .check_hash = false, .few_blocks = true, .max_memory_bytes = options.max_memory_bytes};
+  segment.footer =
+      load_footer(*segment.file, segment.head, unverified, segment.findings).value_or(nullptr);
+  if (!segment.trusted()) {
+    return std::nullopt;
+  }
+  const auto checksums = nominated.index.block_checksums(segment);
+  if (!checksums) {
+    return std::nullopt;
+  }
+  auto walk = walk_segment(*segment.file, segment.head, segment.footer.get(), options);
+  auto frames = blocks(segment, nominated.blocks, *checksums);
+  if (!walk || !frames) {
+    return std::nullopt;
+  }
+  plan.walk = *std::move(walk);
+  plan.frames = *std::move(frames);
+  plan.by_side_index = true;
+  return plan;
+}
+
+Result<std::vector<std::uint32_t>> Lookup::blocks(const OpenSegment& segment,
+                                                  const std::vector<std::uint32_t>& nominated,
+                                                  std::span<const BlockChecksums> checksums) const {
   std::vector<std::uint32_t> out;
   base::Bytes blob(segment.footer->bloom_size_bytes);
   for (std::uint32_t block = 0; block < segment.footer->index->size(); ++block) {
@@ -156,6 +213,10 @@ Result<std::vector<std::uint32_t>> Lookup::blocks(
     if (const auto creates = creates_within(segment.entry(block)); !wanted && !creates.empty()) {
       VARVE_TRY(segment.file->read(
           blob, block_bloom_offset(segment.head.header, *segment.footer, block)));
+      if (!checksums.empty() && base::crc32c(blob) != checksums[block].bloom_crc) {
+        return fail(ErrorCode::damaged, k_checksum_mismatch,
+                    "checksum mismatch in a block's bloom filter", segment.file->path());
+      }
       const auto bloom = BloomView::parse(blob);
       wanted = !bloom || std::ranges::any_of(creates, [&](const PunctualCreate& create) {
         return bloom->may_contain(create.account);
@@ -169,6 +230,9 @@ Result<std::vector<std::uint32_t>> Lookup::blocks(
 }
 
 bool Lookup::lacks_keys(const BlockKeys& block) const {
+  if (needs_references_) {
+    return false;  // they are not learned, since they would take four times the memory
+  }
   const bool fewer = block.hashes.size() < hashes_.size();
   return (block.has_commits || !needs_commits_) && creates_within(block).empty() &&
          std::ranges::none_of(fewer ? block.hashes : hashes_, [&](std::uint32_t hash) {
@@ -188,7 +252,7 @@ LearnedKeys* Lookup::learned_keys(const Member& member) const {
 void Lookup::make_do_without_index(std::size_t member, SegmentBlocks& blocks) {
   if (unindexed_bytes_ >= k_slow_lookup_bytes && archive_.is_directory() &&
       !std::exchange(warned_, true)) {
-    blocks.before.push_back(missing_index_warning(archive_));
+    blocks.before.push_back(missing_index_warning(archive_, needs_references_));
   }
   MemberPlan& plan = blocks.plan;
   if (!plan.segment || plan.by_side_index) {

@@ -41,7 +41,7 @@ Result<MemberPlan> plan_member(Archive& archive, std::size_t member, const RowQu
       plan.skip = SkipReason::none;
     }
   }
-  std::optional<std::vector<std::uint32_t>> nominated;
+  std::optional<Nomination> nominated;
   if (options.lookup != nullptr && head.state == SegmentState::sealed) {
     nominated = options.lookup->nominate(member);
     if (options.lookup->excludes(archive.members()[member], nominated)) {
@@ -49,7 +49,11 @@ Result<MemberPlan> plan_member(Archive& archive, std::size_t member, const RowQu
       return plan;
     }
   }
-  const auto nominated_in = head.raw;  // a member that is not pinned can be replaced at any time
+  if (nominated && !options.strict) {
+    if (auto by_checksums = options.lookup->plan_by_checksums(member, *nominated, options.walk)) {
+      return *std::move(by_checksums);
+    }
+  }
   VARVE_ASSIGN(plan.segment,
                archive.open_segment(member, {.first_only = options.strict,
                                              .keep_bytes = query.filter.has_dids(),
@@ -60,8 +64,9 @@ Result<MemberPlan> plan_member(Archive& archive, std::size_t member, const RowQu
   }
   VARVE_ASSIGN(plan.walk, walk_segment(*plan.segment->file, plan.segment->head,
                                        plan.segment->footer.get(), options.walk));
-  if (nominated && plan.segment->trusted() && plan.segment->head.raw == nominated_in) {
-    VARVE_ASSIGN(plan.frames, options.lookup->blocks(*plan.segment, *nominated));
+  // A member that is not pinned can be replaced at any time.
+  if (nominated && plan.segment->trusted() && nominated->index.describes(plan.segment->head)) {
+    VARVE_ASSIGN(plan.frames, options.lookup->blocks(*plan.segment, nominated->blocks));
     plan.by_side_index = true;
     return plan;
   }

@@ -10,6 +10,7 @@
 
 #include "base/assert.hpp"
 #include "jss/codec/layout.hpp"
+#include "jss/index/references.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/marker_body.hpp"
@@ -36,6 +37,13 @@ bool is_record_row(const Batch& log, std::size_t row) {
   return is_materialization(log.columns[k_log_kind].value<std::uint8_t>(row));
 }
 
+// The blocks of a lookup by reference have thousands of other records, whose statuses do not
+// matter.
+bool is_wanted_record(const WantedReferences& references, const Batch& log, std::size_t row) {
+  return is_record_row(log, row) &&
+         (references.empty() || references.contains(log.columns[k_log_payload].bytes(row)));
+}
+
 Batch rows_between(Batch batch, std::size_t begin, std::size_t end) {
   std::vector<std::uint32_t> rows(end - begin);
   std::iota(rows.begin(), rows.end(), static_cast<std::uint32_t>(begin));
@@ -53,7 +61,7 @@ bool may_need_few_statuses(const ScanRequest& request) {
   return request.reverse || request.limit != ScanRequest().limit || asked.seq_first ||
          asked.seq_last || asked.since_us || asked.until_us ||
          request.options.contains(model::k_expected_rows_option) ||
-         request.options.contains(model::k_threads_option);
+         request.options.contains(model::k_threads_option) || !WantedReferences(request).empty();
 }
 
 // A scan and the search for its statuses can meet the same damage.
@@ -86,9 +94,11 @@ class StatusGate final : public BatchMapper, public BatchSink, public FindingSin
   using Find = std::function<Result<HiddenAccounts>(const model::HiddenSet::Dids&)>;
 
   // `next` reads `hidden`, which the gate fills. All references outlive it.
-  StatusGate(Find find, HiddenAccounts& hidden, BatchConversion& next, FindingSink& findings,
-             bool reverse, std::uint64_t expected_rows)
+  StatusGate(Find find, const WantedReferences& references, HiddenAccounts& hidden,
+             BatchConversion& next, FindingSink& findings, bool reverse,
+             std::uint64_t expected_rows)
       : find_(std::move(find)),
+        references_(references),
         hidden_(hidden),
         next_(next),
         findings_(findings),
@@ -161,7 +171,8 @@ class StatusGate final : public BatchMapper, public BatchSink, public FindingSin
   }
 
   bool is_unknown(const Batch& log, std::size_t row) const {
-    return is_record_row(log, row) && !known_.contains(log.columns[k_log_did].bytes(row));
+    return is_wanted_record(references_, log, row) &&
+           !known_.contains(log.columns[k_log_did].bytes(row));
   }
 
   // Batches must follow each other by seq, whereas the rows of a block can have any order.
@@ -220,6 +231,7 @@ class StatusGate final : public BatchMapper, public BatchSink, public FindingSin
   }
 
   Find find_;
+  const WantedReferences& references_;
   HiddenAccounts& hidden_;  // the decoding threads read it only once knows_all_ is set
   BatchConversion& next_;
   FindingSink& findings_;
@@ -286,12 +298,15 @@ Result<ScanSummary> scan_active_log(StoreView& view, const ScanRequest& request,
   VARVE_ASSIGN(const std::uint64_t expected_rows,
                model::number_option(request.options, model::k_expected_rows_option,
                                     request.limit == ScanRequest().limit ? 0 : request.limit));
+  const WantedReferences references(request);
   HiddenAccounts hidden;
   ScanSummary summary;
   model::ScanDelivery delivery(request, sink, findings, summary);
   BatchConversion conversion(
       [&](const Batch& batch, std::size_t row) {
-        return !is_record_row(batch, row) || !hidden.contains(batch.columns[k_log_did].bytes(row));
+        return !is_record_row(batch, row) ||
+               (is_wanted_record(references, batch, row) &&
+                !hidden.contains(batch.columns[k_log_did].bytes(row)));
       },
       [&](const Batch& batch, std::span<const std::uint32_t> rows) {
         Batch out{batch.schema, batch.rows, batch.columns, batch.owner, {}};
@@ -318,7 +333,7 @@ Result<ScanSummary> scan_active_log(StoreView& view, const ScanRequest& request,
     }
     return found;
   };
-  StatusGate gate(find, hidden, conversion, distinct, request.reverse, expected_rows);
+  StatusGate gate(find, references, hidden, conversion, distinct, request.reverse, expected_rows);
   // A follower's position must not get ahead of its rows, so those cannot wait.
   if (sink.resumable_sink() != nullptr || !may_need_few_statuses(request) || !is_indexed ||
       !is_indexed()) {
@@ -331,6 +346,9 @@ Result<ScanSummary> scan_active_log(StoreView& view, const ScanRequest& request,
   log.mapper = &gate;
   if (!log.columns.empty()) {
     log.columns.insert(log.columns.end(), {"seq", "kind", "did"});
+    if (!references.empty()) {
+      log.columns.emplace_back("payload");
+    }
   }
   VARVE_ASSIGN(const ScanSummary read, view.scan(log, gate, gate));
   VARVE_TRY(gate.release(true));

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The hints of model/uri_option.hpp as a condition on the versions of a typed table.
+// The hints of model/uri_option.hpp and model/index_hints.hpp as a condition on the versions of a
+// typed table.
 #pragma once
 
 #include <set>
 #include <string>
 
+#include "jss/index/references.hpp"
 #include "jss/payload/cbor_item.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/log_schema.hpp"
@@ -20,15 +22,22 @@ inline const std::string& record_uri(const Batch& log, std::size_t row, std::str
                     c[k_log_rkey].bytes(row), out);
 }
 
+// Of a scan: no index lists its references, so they are only a condition on the rows.
+inline constexpr const char* k_unindexed_references_option = "unindexed-references";
+
 // Thread-safe.
 class WantedRecords {
  public:
   explicit WantedRecords(const ScanRequest& request)
       : uris_(model::wanted_uris(request)),
-        threads_(model::wanted_uris(request, model::k_threads_option)) {}
+        threads_(model::wanted_uris(request, model::k_threads_option)),
+        references_(request),
+        finds_references_(!references_.empty() &&
+                          !request.options.contains(k_unindexed_references_option)) {}
 
-  bool takes_all() const { return uris_.empty() && threads_.empty(); }
-  bool only_threads() const { return uris_.empty() && !threads_.empty(); }
+  bool takes_all() const { return uris_.empty() && threads_.empty() && references_.empty(); }
+  // Whether the records are to be found only by what they refer to, as the replies of a thread are.
+  bool only_threads() const { return uris_.empty() && (!threads_.empty() || finds_references_); }
   // Adds the columns of the log that contains() reads.
   void add_columns(std::vector<std::string>& columns) const {
     if (!takes_all()) {
@@ -39,6 +48,9 @@ class WantedRecords {
   bool contains(const Batch& log, std::size_t row) const {
     if (takes_all()) {
       return true;
+    }
+    if (!references_.contains(log.columns[k_log_payload].bytes(row))) {
+      return false;
     }
     std::string uri;
     record_uri(log, row, uri);
@@ -56,6 +68,8 @@ class WantedRecords {
  private:
   std::set<std::string> uris_;
   std::set<std::string> threads_;
+  WantedReferences references_;
+  bool finds_references_;
 };
 
 // The records that a scan asks for by URI, if it does. Takes rows from the newest on.

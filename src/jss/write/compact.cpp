@@ -420,7 +420,8 @@ class Pass {
         },
         [&](BlockWork& work) -> Result<bool> {
           if (index != nullptr) {
-            index->add(work.block.columns, work.entry, marks.by_block[work.index]);
+            index->add(work.block.columns, work.entry, marks.by_block[work.index],
+                       work.changed ? work.pressed.bytes : work.frame);
           }
           // The bounds stay.
           VARVE_TRY(work.changed ? staged.add_block(work.pressed, work.entry)

@@ -261,6 +261,7 @@ class Compiler {
         return true;
       case Pushdown::uri:
       case Pushdown::thread:
+      case Pushdown::reference:
       case Pushdown::nothing:
         return true;
     }

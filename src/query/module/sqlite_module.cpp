@@ -293,8 +293,12 @@ int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
     info->aConstraintUsage[i].argvIndex = static_cast<int>(plan.constraints.size());
     info->aConstraintUsage[i].omit = column.is_argument ? 1 : 0;
     const bool is_thread = column.pushdown == Pushdown::thread;
-    share *= is_thread && !may_split ? 1 : share_of(*op, column);
-    if (may_split && (is_thread || column.pushdown == Pushdown::uri)) {
+    const bool is_reference = column.pushdown == Pushdown::reference;
+    const bool is_found = is_reference && may_split && table.tables().looks_up(column);
+    share *= (is_thread && !may_split) || (is_reference && !is_found && !joins)
+                 ? 1
+                 : share_of(*op, column);
+    if (may_split && (is_thread || is_found || column.pushdown == Pushdown::uri)) {
       start_cost = k_keyed_start_cost;
     }
     if (joins && op == Operator::equal) {

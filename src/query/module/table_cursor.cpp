@@ -157,7 +157,7 @@ bool Cursor::needs_copy(const Loop& loop, sqlite3_value** values) const {
     if (column.is_argument) {
       return false;  // only a scan can apply it
     }
-    narrow = narrow || column.pushdown != Pushdown::nothing;
+    narrow = narrow || table_.tables().looks_up(column);
     joined = joined || (condition.op == Operator::equal && sqlite3_value_frombind(values[i]) == 0);
   }
   if (!narrow) {

@@ -109,7 +109,7 @@ Result<void> DuckdbSession::end_early(Offered& table, std::string_view statement
 
 bool DuckdbSession::Offered::has_few_rows() const {
   return copied || (enough_rows != 0 && enough_rows <= k_max_join_keys) ||
-         is_lookup(use->predicate);
+         tables->is_lookup(use->predicate);
 }
 
 std::optional<DuckdbSession::KeySource> DuckdbSession::find_key_source(
@@ -129,7 +129,7 @@ std::optional<DuckdbSession::KeySource> DuckdbSession::find_key_source(
       const std::vector<Field>& fields = table.tables->shape(table.kind).schema->fields;
       const auto scan = std::ranges::find(table.use->scans, join.source.scan, &ScanUse::id);
       if (scan != table.use->scans.end() && join.source.column < fields.size() &&
-          (table.has_few_rows() || (has_one_version && is_lookup(scan->predicate)))) {
+          (table.has_few_rows() || (has_one_version && table.tables->is_lookup(scan->predicate)))) {
         return KeySource{&table, &*scan, fields[join.source.column].name};
       }
     }
@@ -210,7 +210,8 @@ Result<bool> DuckdbSession::narrow_by_joins(Offered& table, const std::vector<Jo
   }
   const TableShape& shape = table.tables->shape(table.kind);
   for (std::size_t column = 0; column < shape.schema->fields.size(); ++column) {
-    if (!is_lookup_column(shape.columns[column])) {
+    if (!is_lookup_column(shape.columns[column]) ||
+        !table.tables->looks_up(shape.columns[column])) {
       continue;
     }
     VARVE_ASSIGN(const auto keys, joined_values(*table.use, column, joins));
@@ -221,7 +222,9 @@ Result<bool> DuckdbSession::narrow_by_joins(Offered& table, const std::vector<Jo
       VARVE_TRY(copy_table(table, "LIMIT 0"));
     }
     push_values(shape.columns[column], {keys->begin(), keys->end()}, table.use->predicate);
-    return true;
+    if (table.has_few_rows()) {  // a long list of references is not pushed down
+      return true;
+    }
   }
   return false;
 }

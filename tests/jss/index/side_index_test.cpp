@@ -7,6 +7,9 @@
 
 #include "jss/index/index_upkeep.hpp"
 #include "jss/index/index_writer.hpp"
+#include "jss/read/key_mapper.hpp"
+#include "jss/state/fold_scan.hpp"
+#include "model/index_hints.hpp"
 #include "tests/jss/crash_support.hpp"
 #include "tests/jss/generated_rows.hpp"
 
@@ -162,13 +165,15 @@ TEST(JssSideIndex, FindsEveryRowAndFewOthersInAnyAmountOfMemory) {
 TEST(JssSideIndex, AKeyCanFillSeveralPagesAndAnIndexCanBeEmpty) {
   const Row punctual = indexed_row(1, "did:plc:a", std::string(k_tid));
   Indexed busy(std::vector(2100, punctual));
-  EXPECT_EQ(busy.open()->header().page_count, 3U);
+  EXPECT_EQ(busy.open()->header().page_count, 63U);  // 60 are the annex
   EXPECT_EQ(busy.blocks(IndexKey::author("did:plc:a")).size(), 2100U);
   Row like = punctual;
   like.collection = "app.bsky.feed.like";
   Indexed empty({like});
-  EXPECT_EQ(empty.bytes().size(), k_index_header_bytes + k_index_directory_entry_bytes);
+  EXPECT_EQ(empty.bytes().size(),
+            k_index_header_bytes + k_index_page_bytes + 2 * k_index_directory_entry_bytes);
   EXPECT_TRUE(empty.open()->lists_profiles());
+  EXPECT_TRUE(empty.open()->has_annex());
   EXPECT_EQ(empty.blocks(IndexKey::author("did:plc:a")), Blocks());
 }
 
@@ -188,7 +193,7 @@ TEST(JssSideIndex, EveryChangedByteAndEveryCutIsAWarningAndNeverAWrongAnswer) {
   const std::vector<Row> rows = rows_to_index(600);
   Indexed archive(rows, 50);
   const base::Bytes good = archive.bytes();
-  ASSERT_EQ(archive.open()->header().page_count, 2U);
+  ASSERT_EQ(archive.open()->header().page_count, 4U);
   const auto listed = Archive::open(archive.files, k_indexed).value();
   const auto segment = listed->open_segment(0, {}).value();
   const IndexKey key = IndexKey::path(uri_of_row(rows[7]));
@@ -213,6 +218,66 @@ TEST(JssSideIndex, EveryChangedByteAndEveryCutIsAWarningAndNeverAWrongAnswer) {
   EXPECT_EQ(archive.update().built, 1U);
   EXPECT_EQ(archive.bytes(), good);
   EXPECT_EQ(archive.verify().text(), "");
+}
+
+// Two blocks, whose payloads fill their last zstd blocks. The second one deletes an account.
+std::vector<Row> rows_with_large_payloads() {
+  const std::string record = R"({"text":")" + std::string(100'000, 'x') + R"("})";
+  std::vector rows(8, indexed_row(1, "did:plc:a", "key", 0, record));
+  rows[7] = indexed_row(5, "did:plc:a", "", 0, R"({"active":false,"status":"deleted"})");
+  return rows;
+}
+
+// The bytes of the payloads in each batch of a scan that may stop early.
+std::vector<std::size_t> payload_bytes(Indexed& archive, ScanRequest request, Verdict verdict) {
+  request.threads = 1;
+  request.options[model::k_stops_early_option] = "1";
+  std::vector<std::size_t> bytes;
+  FindingList findings;
+  const auto view = format().open(archive.files, k_indexed, {}).value();
+  const auto read = scan_batches(*view, request, findings, [&](const Batch& batch) {
+    const Column& payloads = batch.columns[k_log_payload];
+    bytes.push_back(payloads.offsets != nullptr ? payloads.offsets[batch.rows] : 0);
+    return true;
+  });
+  EXPECT_EQ(read.value().verdict, verdict);
+  return bytes;
+}
+
+TEST(JssSideIndex, AScanThatStopsEarlyReportsDamageInTheBytesThatItUses) {
+  Indexed archive(rows_with_large_payloads(), 4);
+  const auto listed = Archive::open(archive.files, k_indexed).value();
+  const auto checksums = archive.open()->block_checksums(*listed->open_segment(0, {}).value());
+  const std::size_t prefix_bytes = checksums->front().prefixes.back().bytes;
+  ASSERT_GT(prefix_bytes, 50U);
+  const base::Bytes good = archive.files.get(k_first_segment).value();
+  ScanRequest request;
+  request.columns = {"rkey"};
+  for (const std::size_t at :
+       {prefix_bytes / 4, prefix_bytes / 3, prefix_bytes / 2, prefix_bytes + 4}) {
+    base::Bytes bad = good;
+    bad[k_first_frame_offset + k_length_prefix_bytes + at] ^= std::byte{1};
+    ASSERT_TRUE(archive.files.put(k_first_segment, bad));
+    const bool is_used = at < prefix_bytes;
+    EXPECT_EQ(payload_bytes(archive, request, is_used ? Verdict::damaged : Verdict::clean).size(),
+              is_used ? 1U : 2U);
+  }
+}
+
+TEST(JssSideIndex, AScanForKeysGetsOnlyThePayloadsOfBlocksThatDeleteAnAccount) {
+  struct Keys final : KeyMapper {
+    void map(Batch& /*batch*/) const override {}
+    bool needs_records() const override { return has_room; }
+    bool has_room = true;
+  } keys;
+  Indexed archive(rows_with_large_payloads(), 4);
+  ScanRequest request;
+  request.columns = {"rkey", "payload"};
+  request.mapper = &keys;
+  const std::vector<std::size_t> all = payload_bytes(archive, request, Verdict::clean);
+  ASSERT_GT(all.at(0), 400'000U);
+  keys.has_room = false;
+  EXPECT_EQ(payload_bytes(archive, request, Verdict::clean), (std::vector<std::size_t>{0, all[1]}));
 }
 
 TEST(JssSideIndex, IsRefusedForAnotherHistoryEvenWithTheSameHeader) {

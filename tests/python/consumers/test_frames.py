@@ -181,6 +181,7 @@ class TypedTables(ArchiveTest):
         with varve.writer(path, block_rows=2) as writer:
             for n in range(200):
                 reply = {"root": {"uri": root if n in (7, 90) else "other"}}
+                reply["parent"] = {"uri": root if n == 90 else "other"}
                 record = {"text": os.urandom(9000).hex(), "reply": reply}
                 writer.append(post | {"rkey": str(n), "record": record})
         for verb in ("seal", "index"):
@@ -195,7 +196,8 @@ class TypedTables(ArchiveTest):
 
         for table in ("posts", "posts_log"):
             frame = varve.open(path).table(table).to_polars()
-            for column, seqs in (("uri", [1]), ("reply_root_uri", [8, 91])):
+            lookups = {"uri": [1], "reply_root_uri": [8, 91], "reply_parent_uri": [91]}
+            for column, seqs in lookups.items():
                 found = frame.filter(polars.col(column) == root).select("seq")
                 check(lambda found=found: found.collect().rows(), seqs)
             if "VARVE_DUCKDB_EXTENSION" not in os.environ:
@@ -204,6 +206,8 @@ class TypedTables(ArchiveTest):
             for filters, seqs in (
                 ([f"uri={root}", f"uri={root[:-1]}5"], [1, 6]),
                 ([f"thread={root}"], [1, 8, 91]),
+                ([f"reply_parent_uri={root}"], [91]),
+                ([f"reply_parent_uri={root}", f"quoted_uri={root}"], []),
                 ([f"uri={root}", "did=did:plc:b"], []),
             ):
                 rows = f"SELECT seq FROM varve_table('{path}', '{table}', filters := {filters})"

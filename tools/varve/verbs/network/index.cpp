@@ -22,7 +22,8 @@ const Registration k_index({
     .description =
         "Writes an index for each sealed segment into ARCHIVE/varve-index, and replaces those that "
         "are stale or damaged. `get`, `sql`, Python and the explorer then read only the blocks "
-        "that a lookup needs. An index never changes an answer.\n\n"
+        "that a lookup needs, such as those with the likes of a post or the followers of an "
+        "account. An index never changes an answer.\n\n"
         "No segment is modified, and a recorder or a Jetstream server may be running. "
         "`record --index` keeps the index current.",
     .operands = {{"ARCHIVE", "the directory of a jss archive"}},

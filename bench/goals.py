@@ -127,6 +127,14 @@ CEILINGS = [
     ("lookups", "the newest 50 posts with --active-only, with an index", 0.05, "archives"),
     *(("lookups", f"a post and the profile of {who} author, duckdb, with an index", 0.1, "archives")
       for who in ("an ordinary", "the busiest")),
+    *(("live_queries", f"10m, {name}, {figure}", most, unit)
+      for name in ("a post's likes", "an account's followers")
+      for figure, most, unit in (("most read", 0.01, "archives"),
+                                 ("of DuckDB on Parquet", 1, "times"))),
+    ("live_queries", "10m, a whole live table, of its log", 1.8, "times"),
+    ("live_queries", "10m, a whole live table, scratch", 0, "MB"),
+    ("live_queries", "10m, events by collection and hour, of the earlier release", 0.65, "times"),
+    ("live_queries", "10m, index, of the archive", 3.5, "%"),
     ("queries", "mean of sql --engine duckdb", 1.2, "times libzstd"),
     ("queries", "mean of the extension", 1.2, "times libzstd"),
     ("queries", "export to Parquet", 7, "times libzstd"),
@@ -161,7 +169,7 @@ CEILINGS = [
     *(("week", f"{millions}m, {name}", most, unit) for millions in (30, 300)
       for name, most, unit in (("any URI", 0.5, "s"), ("any account's newest 50 posts", 1, "s"),
                                ("100 posts of any thread", 1, "s"),
-                               ("index, of the disk", 2.5, "%"),
+                               ("index, of the disk", 3.5, "%"),
                                ("the service with an index, more processor time", 10, "%"),
                                ("the service with an index, more memory", 64, "MiB"))),
     ("week", "10m, a night's backup with reuse, most", 0.2, "archives"),

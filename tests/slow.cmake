@@ -5,7 +5,7 @@
 string(JOIN "|" varve_slow_tests
   "^aged" "^engines" "^life.*(EveryReader|Rules|FeedLife.Keeps)" "^oracle" "^remote" "^exports"
   "\\.on_nfs$" "postgres_life" "^docs.(check_pages|cookbook|examples|services_test)"
-  "^python.(lookups|meaning|options|package|pages|queries|tables)"
+  "^python.(lookups|meaning|options|package|pages|queries|shortcuts|tables)"
   "^repair.(command|drill|nightly|replaced_store|service|single_damage)"
   "^queue.(access|calls|http|lifespan|loop|machines|remote|server|tasks|waits|wheel|workers)"
   "^record.(endurance|failover|history|record|refetch|unattended)" "^cli.Repair" "KilledExport"
@@ -19,7 +19,7 @@ string(JOIN "|" varve_slow_tests
 # Of those, the ones that take 20 seconds or more at their default size. They start before the rest.
 string(JOIN "|" varve_slowest_tests
   "^aged" "^docs.examples" "^exports.(changes|postgres)" "^oracle"
-  "^python.(lookups|options|queries|tables)" "^queue.(calls|tasks|waits|workers)"
+  "^python.(lookups|options|queries|shortcuts|tables)" "^queue.(calls|tasks|waits|workers)"
   "^record.(history|record|refetch|unattended)"
   "^repair.(command|nightly|replaced_store|service)")
 

@@ -9,13 +9,12 @@
 #include "base/assert.hpp"
 #include "jss/read/log_order.hpp"
 #include "jss/state/fold_scan.hpp"
+#include "model/index_hints.hpp"
 
 namespace varve::jss {
 
 namespace {
 
-// With this option, a scan may stop before the payloads of a block that it does not need.
-constexpr const char* k_fold_stops_early_option = "stops-early";
 // The pass predicts its memory once it has used this fraction of it, which evens out bursts.
 constexpr std::uint64_t k_prediction_divisor = 8;
 // The tables grow in steps, so a prediction can be too high by about this factor.
@@ -69,7 +68,7 @@ Result<ScanSummary> TableFold::run(StoreView& archive, bool is_local, FindingSin
 void TableFold::begin(ScanRequest& log, const HiddenAccounts& hidden,
                       std::uint64_t last_sealed_seq) {
   std::erase(log.columns, "rev");
-  if (const auto option = versions_.options.find(k_fold_stops_early_option);
+  if (const auto option = versions_.options.find(model::k_stops_early_option);
       option != versions_.options.end() && !versions_.partial) {
     log.options.insert(*option);
   }

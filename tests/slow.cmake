@@ -28,7 +28,7 @@ string(JOIN "|" varve_slowest_tests
 string(JOIN "|" varve_self_scaling_tests
   "^aged" "^life.*(EveryReader|Rules|FeedLife.Keeps)"
   "^life.(LogLife.KeepsThem|ListingLife.Undoes)"
-  "postgres_life" "^python.(lookups|meaning|options|package|pages|queries)$"
+  "postgres_life" "^python.(lookups|meaning|options|package|pages|queries|shortcuts)$"
   "^record.(refetch|unattended)$" "^exports.changes$" "^oracle"
   "^repair.(command|drill|nightly|replaced_store|service|single_damage)$"
   "^kladde.compile_warnings$" "^compile_fail.old_standard$")

@@ -6,6 +6,7 @@
 
 #include "arena/admin/salvage_files.hpp"
 #include "arena/admin/salvaged_log.hpp"
+#include "arena/admin/salvaged_places.hpp"
 #include "arena/commands/append.hpp"
 #include "arena/commands/view.hpp"
 #include "arena/log/consumer_file.hpp"
@@ -76,11 +77,13 @@ class SalvageWalk : public ScratchHandler {
   };
 
   SalvageWalk(const PayloadContext& payloads, unsigned threads, FindingSink& findings,
-              SalvagedLog* store, model::SalvageOutput* output, SalvageReport& report)
+              SalvagedLog* store, SalvagedPlaces& places, model::SalvageOutput* output,
+              SalvageReport& report)
       : ScratchHandler(threads),
         payloads_(payloads),
         findings_(findings),
         store_(store),
+        places_(places),
         output_(output),
         report_(report) {}
 
@@ -92,6 +95,7 @@ class SalvageWalk : public ScratchHandler {
       VARVE_ASSIGN(auto image, open_for_walk(map, position));
       at_ = 0;
       index_ = 0;
+      places_.begin_segment(position);
       if (store_ != nullptr) {
         VARVE_TRY(store_->begin_segment(
             position, *image, model::may_share(request, map.segment_path(map.segments[position]))));
@@ -103,6 +107,7 @@ class SalvageWalk : public ScratchHandler {
         }
       }
     }
+    places_.finish();
     return {};
   }
 
@@ -136,6 +141,8 @@ class SalvageWalk : public ScratchHandler {
       at_ = frames[i].offset;
       SalvageRange range = take(at_ + frames[i].header.frame_bytes(), "frames", Fate::kept);
       range.records = 1;
+      places_.pass_frame({context_->file().number, frames[i].offset}, frames[i].header,
+                         !bad && !is_dropped(at_));
       if (is_dropped(at_)) {
         range.fate = Fate::rebuilt;
         range.reason = "dropped";
@@ -170,6 +177,7 @@ class SalvageWalk : public ScratchHandler {
     const bool committed =
         damage.kind == Damage::Kind::committed || damage.kind == Damage::Kind::earlier;
     VARVE_ASSIGN(const Loss loss, judge_of(context).at_damage(damage));
+    places_.pass_loss(loss);
     if (!committed || !is_dropped(damage.resume.value_or(UINT64_MAX))) {
       lost_frame_ = loss.records;
       report_.unknown_records += loss.exact ? 0 : 1;
@@ -230,6 +238,7 @@ class SalvageWalk : public ScratchHandler {
       }
       if (continues_) {
         account_for(LossJudge::before_frames_behind_end());
+        places_.pass_loss(LossJudge::before_frames_behind_end());
         return lose(behind->frame->offset);
       }
       VARVE_TRY(take_behind(*behind, scanner));
@@ -243,6 +252,8 @@ class SalvageWalk : public ScratchHandler {
     VARVE_ASSIGN(const Loss loss, judge_of(context).at_end(end));
     report_.lost.records += loss.records;  // no range has their bytes
     account_for(loss);
+    // The judge does not count the frames after the end of the last segment.
+    places_.pass_loss(context.is_final() && behind && behind->frame ? k_some_records : loss);
     if (loss.any() && context.map.store_is_arena) {
       numbers.uncounted = numbers.uncounted || !loss.exact;
       report_.verdict = worse(report_.verdict, Verdict::torn);  // only a salvage lets it count on
@@ -331,6 +342,7 @@ class SalvageWalk : public ScratchHandler {
   const PayloadContext& payloads_;
   FindingSink& findings_;
   SalvagedLog* store_;
+  SalvagedPlaces& places_;
   model::SalvageOutput* output_;
   SalvageReport& report_;
   const SegmentContext* context_ = nullptr;
@@ -342,13 +354,28 @@ class SalvageWalk : public ScratchHandler {
   bool continues_ = false;  // at `at_`, although the log has ended
 };
 
-// The places are only copied, so a dry run would not meet a bad sector that stops the salvage.
-Result<void> check_places_readable(const io::Directory& arena) {
-  for (const PlaceFile& place : read_places(arena).value_or(std::vector<PlaceFile>())) {
+// A bad sector in a place stops the salvage, so it must stop the dry run too.
+Result<std::vector<PlaceFile>> read_places_to_salvage(const StoreMap& map) {
+  std::vector<PlaceFile> places;
+  if (map.store_is_arena) {
+    places = read_places(*map.arena).value_or(std::vector<PlaceFile>());
+  }
+  for (const PlaceFile& place : places) {
     if (place.failure && place.failure->system_errno == EIO) {
       return std::unexpected(*place.failure);
     }
   }
+  return places;
+}
+
+// Writes the consumers' places under the new numbers, instead of copying their files.
+Result<void> move_places(io::FileSystem& files, const SalvagedPlaces& places, std::uint64_t first,
+                         const std::string& store, model::OtherFiles& others) {
+  VARVE_ASSIGN(const auto arena, files.open_directory(store));
+  VARVE_ASSIGN(const auto written, places.write(*arena, first));
+  std::erase_if(others.survey.items, [&written](const model::TreeSurvey::Item& item) {
+    return std::ranges::count(written, item.entry.path) != 0;
+  });
   return {};
 }
 
@@ -376,9 +403,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   if (hindrance != map.findings.end()) {
     return fail(to_error(*hindrance).code, hindrance->code, hindrance->message, path);
   }
-  if (map.store_is_arena) {
-    VARVE_TRY(check_places_readable(*map.arena));
-  }
+  VARVE_ASSIGN(const auto old_places, read_places_to_salvage(map));
   // Without a checksum, an unknown encoder is the only sign of a corrupt store.json.
   const std::vector<Finding> for_engine = check_engine_files(map, false);
   const auto unusable = std::ranges::find(for_engine, "unsupported-schema", &Finding::code);
@@ -404,7 +429,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
     map.key = trial == KeyTrial::opens ? std::optional(key) : std::nullopt;
   }
   const auto rule = [&](const model::TreeEntry& entry) { return salvage_treatment(map, entry); };
-  VARVE_ASSIGN(const auto others, model::OtherFiles::find(*map.store, rule));
+  VARVE_ASSIGN(auto others, model::OtherFiles::find(*map.store, rule));
   PayloadContext payloads = PayloadContext::of(map.schema, map.key);
   payloads.engine_rules = true;
   WalkOptions walk;
@@ -431,14 +456,24 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
         if (output != nullptr) {
           VARVE_ASSIGN(store, SalvagedLog::create(files, map, output->store_path()));
         }
-        SalvageWalk handler(payloads, walk.threads, sink, store.get(), output, report);
+        SalvagedPlaces places(map, old_places);
+        SalvageWalk handler(payloads, walk.threads, sink, store.get(), places, output, report);
         VARVE_TRY(handler.run(map, walk, request));
         const bool renumbers = settle_numbers(map, handler.numbers, report);
+        // A checkpoint may tie the log to its old name, and so to its old numbers.
+        const bool moves_places = renumbers && map.is_bare() && checkpoint.empty();
+        if (moves_places) {
+          places.state_consequences(report);
+        }
         if (store) {
           VARVE_TRY(store->finish());
           VARVE_TRY(name_salvaged_log(files, map, renumbers, report, std::move(checkpoint),
                                       output->store_path()));
           VARVE_TRY(renew_key_check(files, map, output->store_path()));
+        }
+        if (store && moves_places) {
+          VARVE_TRY(move_places(files, places, first_new_number(map, report), output->store_path(),
+                                others));
         }
         report.detail.set("generation", map.live_name)
             .set("other_generations", generations_json(map))

@@ -8,7 +8,6 @@
 
 #include "arena/admin/store_entries.hpp"
 #include "arena/codec/generation_name.hpp"
-#include "arena/log/consumer_file.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/state/checkpoint.hpp"
@@ -295,17 +294,11 @@ bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& repo
                 numbers.uncounted || map.lacks_segments || may_be_superseded);
   state_lost_records(may_be_more, report);
   if (moved) {
-    const std::string name = salvaged_generation_name(map.live_name, report);
     model::add_consequence(
-        report, {"numbers_change", Harm::changed, Bound::exact, report.kept.records,
-                 "all records get new numbers, from " + std::to_string(first_record_number(name)) +
-                     "; a reader that continues at an old number gets an error"});
-    if (const auto places = read_places(*map.arena); places && !places->empty()) {
-      model::add_consequence(report,
-                             {"records_repeat", Harm::changed, Bound::at_most, report.kept.records,
-                              "each consumer continues at the first record, so it repeats up to " +
-                                  model::count_of(report.kept.records, "record")});
-    }
+        report,
+        {"numbers_change", Harm::changed, Bound::exact, report.kept.records,
+         "all records get new numbers, from " + std::to_string(first_new_number(map, report)) +
+             "; a reader that continues at an old number gets an error"});
   } else if (report.verdict != Verdict::clean) {
     const std::string next = std::to_string(map.first_number() + report.kept.records);
     model::add_consequence(
@@ -316,6 +309,10 @@ bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& repo
     state_unfinished_end(map, numbers, report);
   }
   return moved;
+}
+
+std::uint64_t first_new_number(const StoreMap& map, const SalvageReport& report) {
+  return first_record_number(salvaged_generation_name(map.live_name, report));
 }
 
 Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map, bool moved,

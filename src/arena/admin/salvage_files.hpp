@@ -46,6 +46,8 @@ struct NumberFate {
 // Whether the new log gets new numbers, so that none of a lost record names another. Adds what
 // follows for the users of a bare log to the report, which must be complete otherwise.
 bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& report);
+// The number of its first record, if it does.
+std::uint64_t first_new_number(const StoreMap& map, const SalvageReport& report);
 
 // Moves the segments of the new store at `path` into a generation. Positions and record numbers
 // follow from its name, so it is the source's unless it is `moved`. `checkpoint`:

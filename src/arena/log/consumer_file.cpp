@@ -105,17 +105,6 @@ Result<void> share_new_place(io::File& file, const io::Directory& arena,
   return io::take_after(file, directory, name + k_place_suffix, io::MadeFor::writing);
 }
 
-Result<void> reset_place(io::File& file, SavedPlace place) {
-  // Only a write of the whole page replaces one that cannot be read. The fence goes last, because
-  // it may be all that keeps an old place from being used.
-  constexpr std::uint64_t k_page_bytes = 4096;
-  VARVE_TRY(io::write_zeros(file, 0, k_page_bytes));
-  VARVE_TRY(write_place(file, place));
-  ++place.saves;
-  VARVE_TRY(write_place(file, place));
-  return write_place_slot(file, k_fence_slot, words_of(Fence()));
-}
-
 Result<std::unique_ptr<io::File>> open_place(io::Directory& arena, const std::string& name,
                                              PlaceUse use, const SavedPlace& initial) {
   VARVE_ASSIGN(const auto directory, make_consumers_directory(arena));
@@ -220,6 +209,17 @@ Result<void> write_place(io::File& file, const SavedPlace& place) {
   return write_place_slot(
       file, place.saves % 2,
       {place.saves, place.number, place.crc_before, place.truncations, place.fence});
+}
+
+Result<void> reset_place(io::File& file, SavedPlace place) {
+  // Only a write of the whole page replaces one that cannot be read. The fence goes last, because
+  // it may be all that keeps an old place from being used.
+  constexpr std::uint64_t k_page_bytes = 4096;
+  VARVE_TRY(io::write_zeros(file, 0, k_page_bytes));
+  VARVE_TRY(write_place(file, place));
+  ++place.saves;
+  VARVE_TRY(write_place(file, place));
+  return write_place_slot(file, k_fence_slot, words_of(Fence()));
 }
 
 Result<void> write_fence(const io::Directory& arena, const std::string& name, const Fence& fence) {

@@ -61,8 +61,10 @@ PlaceFile read_place(const io::File& file, std::string name);
 // Of all consumers, by name. Fails only if they cannot be listed.
 Result<std::vector<PlaceFile>> read_places(const io::Directory& arena);
 
-// Both are durable on return.
+// All three are durable on return.
 Result<void> write_place(io::File& file, const SavedPlace& place);
+// Replaces both saves and the fence.
+Result<void> reset_place(io::File& file, SavedPlace place);
 Result<void> write_fence(const io::Directory& arena, const std::string& name, const Fence& fence);
 
 enum class PlaceUse : std::uint8_t {

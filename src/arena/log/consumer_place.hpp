@@ -4,7 +4,8 @@
 //   since the place was saved                      evidence            the consumer continues
 //   a truncation or restart below it               generation's name   at the first number reused
 //   a recovery cut the log below it                Fence::ceiling      at the first number reused
-//   the log was renumbered, or a save was lost     the first number    at the first record
+//   the log was compacted, or a save was lost      the first number    at the first record
+//   a salvage gave the records new numbers         its new place       there
 //   records were removed before they were taken    Fence::floor        not: consumer-place
 //   other records, or none, are before it          their CRC           not: consumer-place
 #pragma once

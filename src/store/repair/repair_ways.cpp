@@ -262,9 +262,11 @@ void RepairWays::add_unproven_way() {
   facts.wrong.count -= count_of_effect(way->consequences, Effect::unproven_fill);
   facts.is_unproven = true;
   facts.is_counted = regained != 0 && !taken.has_contradicted_bytes;
-  if (best.facts.keeps_nothing) {  // a schedule that goes back is better than none at all
-    facts.wrong.count -= count_of_effect(way->consequences, Effect::schedules_go_back);
-  }
+  // A schedule that goes back is better than none at all.
+  const std::uint64_t schedules = count_of_effect(way->consequences, Effect::schedules_go_back);
+  const std::uint64_t kept_anyway =
+      best.facts.keeps_nothing ? 0 : count_of_effect(best.consequences, Effect::schedules_go_back);
+  facts.wrong.count -= schedules - std::min(schedules, kept_anyway);
   if (facts.is_counted) {
     for (RepairWay& other : ways_) {
       other.facts.lost.count += regained;

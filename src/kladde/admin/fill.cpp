@@ -17,6 +17,9 @@
 //
 // A copy's newer header is also proven if both have the same older one, and the store has pages of
 // the flush between the two, all of which the copy has too.
+//
+// Each converted file of the span revision has the same epoch, and often the same header, so there
+// only a page's own checksum is a proof. The other pages of an equal header are offered unproven.
 #include <algorithm>
 #include <utility>
 
@@ -26,6 +29,7 @@
 #include "kladde/commands/append.hpp"
 #include "kladde/read/reader.hpp"
 #include "kladde/read/walker.hpp"
+#include "kladde/state/span_world.hpp"
 
 namespace varve::kladde {
 
@@ -329,6 +333,59 @@ Result<void> offer_newer_header(model::FillWork& work, model::FileWindow& store,
   return {};
 }
 
+Result<bool> has_checksum_of(model::FileWindow& store, model::FileWindow& copy,
+                             std::uint64_t number, const IntactPage& page) {
+  const std::uint64_t offset = number * k_page_bytes;
+  return model::is_same_unit(
+      store, copy, offset,
+      {model::FillUnit::witness, page.check_offset + k_page_crc_bytes - offset, 0,
+       page.check_offset, k_page_crc_bytes});
+}
+
+// Offers all damaged pages at once, since a span file shows only its first fault. False if the copy
+// is no intact span file, or does not have the store's governing header.
+Result<bool> offer_span_pages(model::FillWork& work, model::FileWindow& store,
+                              model::FileWindow& copy) {
+  LoadRequest load;
+  load.max_memory_bytes = work.request.max_memory_bytes;
+  VARVE_ASSIGN(const auto file, work.copy_files.open_file(work.copy, io::OpenMode::read));
+  VARVE_ASSIGN(const bool has_spans, is_typed_span_file(*file, load.max_memory_bytes));
+  if (!has_spans) {
+    return false;
+  }
+  SpanWorld saved;
+  VARVE_TRY(load_span_world(*file, load, {}, saved));
+  VARVE_ASSIGN(const auto header, intact_page(store, saved.slot));
+  VARVE_ASSIGN(const auto saved_header, intact_page(copy, saved.slot));
+  VARVE_ASSIGN(const auto other, intact_page(store, 1 - saved.slot));
+  if (!header || header != saved_header || (other && other->epoch > header->epoch)) {
+    return false;
+  }
+  std::vector<model::Offer> offers;
+  for (const auto& [number, role] : saved.pages) {
+    VARVE_ASSIGN(const auto good, intact_page(copy, number));
+    // A later page belongs to the copy's journal, which need not be the store's.
+    if (role == PageRole::journal || !good || good->epoch > header->epoch ||
+        number >= store.file.size / k_page_bytes) {
+      continue;
+    }
+    VARVE_ASSIGN(const auto own, intact_page(store, number));
+    if (own && own != good) {
+      return false;
+    }
+    if (!own) {
+      VARVE_ASSIGN(const bool identified, has_checksum_of(store, copy, number, *good));
+      offers.push_back({"",
+                        work.copy,
+                        {number * k_page_bytes, k_page_bytes, copy.file.read},
+                        0,
+                        identified ? model::Proof::proven : model::Proof::no_witness});
+    }
+  }
+  work.offers.insert(work.offers.end(), offers.begin(), offers.end());
+  return !offers.empty();
+}
+
 Result<void> prove_pages(model::FillWork& work) {
   VARVE_ASSIGN(model::FileWindow store, work.in_store(""));
   VARVE_ASSIGN(model::FileWindow copy, work.in_copy(""));
@@ -337,6 +394,10 @@ Result<void> prove_pages(model::FillWork& work) {
   VARVE_TRY(prove_journal(work, store, copy, journal));
   if (std::ranges::any_of(work.offers, &model::Offer::is_proven) ||
       (work.survey.faults.empty() && work.survey.report)) {
+    return {};
+  }
+  VARVE_ASSIGN(const bool is_offered, offer_span_pages(work, store, copy));
+  if (is_offered) {
     return {};
   }
   // A page that no finding names may be a journal's, which has no checksum of its own.
@@ -369,10 +430,7 @@ Result<void> prove_pages(model::FillWork& work) {
   VARVE_ASSIGN(const auto unreused, find_unreused(work, store, copy, candidates));
   for (const auto& [number, page] : candidates) {
     const std::uint64_t offset = number * k_page_bytes;
-    const model::FillUnit unit{model::FillUnit::witness,
-                               page.check_offset + k_page_crc_bytes - offset, 0, page.check_offset,
-                               k_page_crc_bytes};
-    VARVE_ASSIGN(const bool identified, model::is_same_unit(store, copy, offset, unit));
+    VARVE_ASSIGN(const bool identified, has_checksum_of(store, copy, number, page));
     const bool in_use = unreused.contains(number);
     // A flush writes its table pages after its data pages.
     const auto written = std::pair(page.epoch, page.kind == k_kind_table ? 0 : number);

@@ -11,6 +11,7 @@
 #include "kladde/admin/salvage_from_backup.hpp"
 #include "kladde/admin/salvage_pages.hpp"
 #include "kladde/admin/salvage_restore.hpp"
+#include "kladde/admin/salvage_spans.hpp"
 #include "kladde/admin/salvage_value.hpp"
 #include "kladde/codec/record_count.hpp"
 #include "kladde/codec/roots.hpp"
@@ -266,8 +267,10 @@ class Salvage {
                        {hurt, unproven || cut, damage_ ? &*damage_ : nullptr, allocations == 0},
                        report_);
     if (damage_ && is_compared()) {
-      compare_with_restore(files_, model::context_of(request_).compared_backup, source_, *damage_,
-                           report_);
+      CheckedPages pages(*source_.file, world_, journal.sums);
+      pages.add_repairs(journal.repairs);
+      compare_with_restore(files_, model::context_of(request_).compared_backup, source_,
+                           {pages, world_, state}, *damage_, report_);
     }
     return {};
   }
@@ -478,7 +481,10 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   open.max_memory_bytes = request.max_memory_bytes;
   open.options = request.options;
   VARVE_ASSIGN(const auto view, View::open(files, path, open));
-  view->keep_world();
+  VARVE_ASSIGN(const bool has_spans, is_typed_span_file(view->file(), request.max_memory_bytes));
+  if (!has_spans) {
+    view->keep_world();
+  }
   VerifyRequest verify;
   verify.threads = request.threads;
   model::ReadingJudge given(&findings);
@@ -491,6 +497,9 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   if (verified.verdict == Verdict::unknown) {
     return fail(ErrorCode::unsupported, "unsupported",
                 "this build does not understand the file, so none of it can be verified", path);
+  }
+  if (has_spans) {
+    return salvage_span_file(files, path, request, verified.verdict, findings);
   }
   // A copy in the wrong dialect would be clean and have other records, so the caller must ask for
   // it.

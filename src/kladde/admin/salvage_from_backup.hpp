@@ -22,13 +22,6 @@
 
 namespace varve::kladde {
 
-// The allocations of a document, after its journal.
-struct DocumentBytes {
-  CheckedPages& pages;
-  const World& world;
-  const State& state;
-};
-
 // `damage` was found in `own` with Digests::with_parts, and is brought up to date. Uses the first
 // of `backups` that is an intact earlier state of the document. Errors are those of reading.
 Result<void> take_values_from_backup(io::FileSystem& files, std::span<const std::string> backups,

@@ -13,26 +13,61 @@ namespace {
 
 struct SavedValue {
   std::vector<ValueDigest> digests;
-  bool is_newer = false;  // it has the header of a later state than the one that is salvaged
+  bool is_newer = false;    // it has the header of a later state than the one that is salvaged
+  Json::Array undone = {};  // the paths of the changes since, as far as they can be read
 };
 
+// A lost part of the address table may have had the root or the keys, so the backup stands in for
+// missing allocations. An entry counts as deleted only if no damage can explain its absence.
+Result<Json::Array> name_changes(const SalvageSource& source, const DocumentBytes& own,
+                                 const ValueDamage& salvaged, const DocumentBytes& saved,
+                                 const std::vector<ValueDigest>& saved_digests) {
+  const std::uint64_t max_bytes = source.load.max_memory_bytes;
+  const auto is_changed = [&saved_digests](const ValueDigest& one) {
+    return !std::ranges::binary_search(saved_digests, one);
+  };
+  VARVE_ASSIGN(const auto changed, find_value_paths(own, &saved, max_bytes, is_changed));
+  Json::Array names(changed.begin(), changed.end());
+  if (source.taken.table_whole && salvaged.examined && salvaged.values.empty()) {
+    const auto is_deleted = [&salvaged](const ValueDigest& one) {
+      return !std::ranges::binary_search(salvaged.digests, one.place, {}, &ValueDigest::place);
+    };
+    VARVE_ASSIGN(const auto deleted, find_value_paths(saved, nullptr, max_bytes, is_deleted));
+    names.insert(names.end(), deleted.begin(), deleted.end());
+  }
+  return names;
+}
+
 Result<SavedValue> read_saved_value(io::FileSystem& files, const std::string& path,
-                                    const SalvageSource& source) {
+                                    const SalvageSource& source, const DocumentBytes& own,
+                                    const ValueDamage& salvaged) {
   VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
   LoadRequest load;
   load.dialect = source.load.dialect;
   load.max_memory_bytes = source.load.max_memory_bytes;
   load.threads = source.load.threads;
+  load.sum_journal_pages = true;
   VARVE_ASSIGN(const auto world, load_world(*file, load, Policy::strict(path)));
-  VARVE_ASSIGN(ValueDamage found, examine_world_value(*file, *world, load, Digests::yes));
+  State state(world->allocations, pieces_within(load.max_memory_bytes));
+  FindingList ignored(0);
+  VARVE_ASSIGN(const Journal journal,
+               replay_journal(*file, *world, load, Policy::report(ignored), state));
+  CheckedPages pages(*file, *world, journal.sums);
+  VARVE_ASSIGN(ValueDamage found,
+               find_value_damage(pages, *world, state, load.max_memory_bytes, Digests::yes));
   if (!found.examined || !found.values.empty()) {
     return fail(ErrorCode::damaged, word::value, "the backup is not an intact document", path);
   }
-  const World& taken = source.taken.world;
-  const Slot& own = taken.slots.slot[world->slot];
-  return SavedValue{std::move(found.digests),
-                    world->header.epoch > taken.header.epoch && own.valid() &&
-                        own.stored_crc == world->slots.slot[world->slot].stored_crc};
+  const Slot& header = own.world.slots.slot[world->slot];
+  SavedValue out{std::move(found.digests),
+                 world->header.epoch > own.world.header.epoch && header.valid() &&
+                     header.stored_crc == world->slots.slot[world->slot].stored_crc};
+  if (world->header.epoch <= own.world.header.epoch) {
+    // The counts must not depend on whether the names fit in memory.
+    out.undone = name_changes(source, own, salvaged, {pages, *world, state}, out.digests)
+                     .value_or(Json::Array());
+  }
+  return out;
 }
 
 // How many of the sorted `these` have no counterpart among `those`.
@@ -60,9 +95,12 @@ std::optional<std::uint64_t> count_dropped(const ValueDamage& damage) {
 }  // namespace
 
 void compare_with_restore(io::FileSystem& files, const std::string& backup,
-                          const SalvageSource& source, const ValueDamage& salvaged,
-                          SalvageReport& report) {
-  const auto saved = read_saved_value(files, backup, source);
+                          const SalvageSource& source, const DocumentBytes& own,
+                          const ValueDamage& salvaged, SalvageReport& report) {
+  const auto saved = read_saved_value(files, backup, source, own, salvaged);
+  if (saved) {
+    report.detail.set("undone_by_restore", saved->undone);
+  }
   if (!saved || !salvaged.examined) {
     return;
   }

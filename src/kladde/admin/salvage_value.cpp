@@ -36,21 +36,19 @@ class DamageWalk {
  public:
   DamageWalk(CheckedPages& pages, const World& world, const State& state, std::uint64_t max_bytes,
              Digests digests)
-      : pages_(pages),
-        world_(world),
-        state_(state),
+      : own_{pages, world, state},
         max_bytes_(max_bytes),
         wants_digests_(digests != Digests::no),
         wants_parts_(digests == Digests::with_parts) {}
 
   Result<ValueDamage> run(const HoledBytes* saved_types) {
-    const Header& header = world_.header;
+    const Header& header = own_.world.header;
     const HoledBytes schema = saved_types != nullptr ? *saved_types : read(header.schema_table);
     auto table = decode_type_table(schema.bytes);
     if (schema.bytes.empty() || schema.bytes[0] == std::byte{0} || !schema.lost.empty()) {
       out_.needs_backup = "its type descriptors are lost";
       out_.lost_types = true;
-    } else if (!state_.exists(header.root_allocation)) {
+    } else if (!exists(header.root_allocation)) {
       out_.needs_backup = "its root value is lost";
     } else if (table && type_fingerprint(*table) == header.root_fingerprint) {
       table_ = *std::move(table);
@@ -69,6 +67,11 @@ class DamageWalk {
     return std::move(out_);
   }
 
+  // See find_value_paths().
+  const DocumentBytes* stand_in = nullptr;
+  std::function<bool(const ValueDigest&)> sought;
+  std::vector<std::string> paths;
+
  private:
   struct Target {
     Id id;
@@ -80,20 +83,26 @@ class DamageWalk {
   // From good to bad. After `unreadable`, the end of a packed value is unknown.
   enum class Health : std::uint8_t { intact, points_to_damage, unreadable };
 
+  const DocumentBytes& home_of(Id id) const {
+    return stand_in != nullptr && !own_.state.exists(id) ? *stand_in : own_;
+  }
+  bool exists(Id id) const { return home_of(id).state.exists(id); }
+
   HoledBytes read(Id id) {
+    const DocumentBytes& home = home_of(id);
     HoledBytes out;
-    if (state_.size(id) > max_bytes_) {
+    if (home.state.size(id) > max_bytes_) {
       outcome_ = fail(ErrorCode::limit, word::limit, "an allocation exceeds --max-memory");
       return out;
     }
     if (outcome_) {
-      auto bytes = read_with_holes(pages_, world_, state_, id);
+      auto bytes = read_with_holes(home.pages, home.world, home.state, id);
       if (bytes) {
         return *std::move(bytes);
       }
       outcome_ = std::unexpected(std::move(bytes).error());
     }
-    out.bytes.resize(state_.size(id));
+    out.bytes.resize(home.state.size(id));
     return out;
   }
 
@@ -111,7 +120,7 @@ class DamageWalk {
     if (id == 0) {
       return true;
     }
-    if (!state_.exists(id) || !owned_.insert(id)) {
+    if (!exists(id) || !owned_.insert(id)) {
       return false;
     }
     pointers_.push_back(id);
@@ -125,7 +134,7 @@ class DamageWalk {
     if (wants_digests_) {
       digest_ = chain_digest(digest_, read(id).bytes);
     }
-    return is_whole(world_, state_, id) &&
+    return is_whole(home_of(id).world, home_of(id).state, id) &&
            (!reader_->is_packed_text(type) || base::is_utf8(base::as_text(read(id).bytes)));
   }
 
@@ -313,12 +322,17 @@ class DamageWalk {
     }
   }
 
-  // Of the value that was checked last.
-  void keep_digest(const std::string& path, bool is_element) {
-    if (wants_digests_ && has_room(sizeof(ValueDigest))) {
-      out_.digests.push_back(
-          {chain_digest(is_element ? digest_ : 0, base::as_bytes(path)), digest_});
-      parts_.back().digest = out_.digests.back();
+  // Of the value that was checked last. An element also gives the path of its vector.
+  void keep_digest(const std::string& path, const std::string* vector = nullptr) {
+    if (!wants_digests_ || !has_room(sizeof(ValueDigest))) {
+      return;
+    }
+    out_.digests.push_back({vector != nullptr ? chain_digest(digest_, base::as_bytes(*vector))
+                                              : chain_digest(0, base::as_bytes(path)),
+                            digest_});
+    parts_.back().digest = out_.digests.back();
+    if (sought && sought(out_.digests.back()) && has_room(path.size())) {
+      paths.push_back(path);
     }
   }
 
@@ -345,7 +359,7 @@ class DamageWalk {
     const std::size_t queued = waiting_.size();
     digest_ = 0;
     if (keep_if_intact(check(type, encoding, path), type, encoding, from, queued)) {
-      keep_digest(path, false);
+      keep_digest(path);
     } else {
       name({path, DamagedValue::Part::value, 1, false, is_in_entry_ || !is_container(type)});
       put_default(type, encoding);
@@ -363,7 +377,7 @@ class DamageWalk {
       const bool ends = health == Health::unreadable && vector.encoding == Encoding::packed;
       out_.entries += ends ? 0 : 1;
       if (keep_if_intact(health, element, vector.encoding, from, queued)) {
-        keep_digest(vector.path, true);
+        keep_digest(path, &vector.path);
       } else {
         name({path, ends ? DamagedValue::Part::rest : DamagedValue::Part::value, 1, !ends});
       }
@@ -397,7 +411,7 @@ class DamageWalk {
       const Health health =
           named ? check(fields[2].type, Encoding::slotted, path) : Health::unreadable;
       if (keep_if_intact(health, slot, Encoding::slotted, from, queued)) {
-        keep_digest(path, false);
+        keep_digest(path);
       } else if (named) {
         name({path, DamagedValue::Part::value, 1, true});
       }
@@ -434,16 +448,14 @@ class DamageWalk {
       name({target.path});  // bytes follow the value
     }
     if (out_.values.size() > named) {
-      out_.repair.splice(target.id, 0, state_.size(target.id), kept_);
+      out_.repair.splice(target.id, 0, own_.state.size(target.id), kept_);
     }
     if (wants_parts_) {
       out_.parts[target.id] = {kind, target.path, std::exchange(parts_, {})};
     }
   }
 
-  CheckedPages& pages_;
-  const World& world_;
-  const State& state_;
+  DocumentBytes own_;
   std::uint64_t max_bytes_;
   bool wants_digests_;
   bool wants_parts_;
@@ -485,6 +497,23 @@ Result<ValueDamage> find_value_damage(CheckedPages& pages, const World& world, c
                                       std::uint64_t max_memory_bytes, Digests digests,
                                       const HoledBytes* saved_types) {
   return DamageWalk(pages, world, state, max_memory_bytes, digests).run(saved_types);
+}
+
+Result<std::vector<std::string>> find_value_paths(const DocumentBytes& document,
+                                                  const DocumentBytes* stand_in,
+                                                  std::uint64_t max_memory_bytes,
+                                                  std::function<bool(const ValueDigest&)> sought) {
+  DamageWalk walk(document.pages, document.world, document.state, max_memory_bytes, Digests::yes);
+  walk.stand_in = stand_in;
+  walk.sought = std::move(sought);
+  std::optional<HoledBytes> types;
+  if (stand_in != nullptr &&
+      stand_in->world.header.root_fingerprint == document.world.header.root_fingerprint) {
+    VARVE_ASSIGN(types, read_with_holes(stand_in->pages, stand_in->world, stand_in->state,
+                                        stand_in->world.header.schema_table));
+  }
+  VARVE_TRY(walk.run(types ? &*types : nullptr));
+  return std::move(walk.paths);
 }
 
 Result<ValueDamage> examine_world_value(const io::File& file, const World& world, LoadRequest load,

@@ -8,6 +8,7 @@
 // is freed, so whatever is intact stays in the file.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -76,6 +77,13 @@ struct ValueDamage {
   const char* needs_backup = nullptr;  // the reason, if the value cannot be examined
 };
 
+// The allocations of a document, after its journal.
+struct DocumentBytes {
+  CheckedPages& pages;
+  const World& world;
+  const State& state;
+};
+
 // An allocation with zeros for its lost bytes.
 struct HoledBytes {
   base::Bytes bytes;
@@ -95,7 +103,14 @@ Result<HoledBytes> read_with_holes(CheckedPages& pages, const World& world, cons
 Result<ValueDamage> find_value_damage(CheckedPages& pages, const World& world, const State& state,
                                       std::uint64_t max_memory_bytes, Digests digests,
                                       const HoledBytes* saved_types = nullptr);
-// The same for a world of `file`, after its journal.
+// The paths of the intact entries, elements and fields whose digests are `sought`. Unless it is
+// null, `stand_in` supplies the types and each allocation that the document lacks. The two may not
+// fit together, so the paths are only a hint for the user.
+Result<std::vector<std::string>> find_value_paths(const DocumentBytes& document,
+                                                  const DocumentBytes* stand_in,
+                                                  std::uint64_t max_memory_bytes,
+                                                  std::function<bool(const ValueDigest&)> sought);
+// As find_value_damage() for a world of `file`, after its journal.
 Result<ValueDamage> examine_world_value(const io::File& file, const World& world, LoadRequest load,
                                         Digests digests);
 

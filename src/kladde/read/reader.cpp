@@ -98,7 +98,7 @@ class WorldLoad {
     if (evidence == SpanEvidence::none) {
       return false;
     }
-    if (evidence == SpanEvidence::parses) {
+    if (evidence != SpanEvidence::proven) {
       VARVE_ASSIGN(const bool broken, breaks_dialect());
       if (!broken) {
         return false;
@@ -110,11 +110,12 @@ class WorldLoad {
     finding.offset = world_.slots.governing.value_or(0) * k_page_bytes;
     finding.length = k_page_bytes;
     finding.unit = "header";
-    finding.message = evidence == SpanEvidence::proven
-                          ? "the file uses the span revision of kladde, for which this build "
-                            "supports only info, verify, cat, get --root, explain and backup"
-                          : "the file appears to use the span revision of kladde and has no schema "
-                            "that this build knows; open it with the program that wrote it";
+    finding.message =
+        evidence == SpanEvidence::proven
+            ? "the file uses the span revision of kladde, for which this build "
+              "supports only info, verify, cat, get --root, explain, backup and repair"
+            : "the file appears to use the span revision of kladde and has no schema "
+              "that this build knows; open it with the program that wrote it";
     VARVE_TRY(policy_.complain(std::move(finding)));
     return true;
   }
@@ -145,7 +146,6 @@ class WorldLoad {
     return std::move(world_);
   }
 
- private:
   // Whether the newest table or journal is invalid in the dialect that was asked for.
   Result<bool> breaks_dialect() const {
     LoadRequest request;
@@ -168,6 +168,7 @@ class WorldLoad {
     return find_unsized(**world, request.dialect).has_value();
   }
 
+ private:
   Result<void> take(Id id, const Resolution& resolution) {
     if (resolution.fault && world_.tree.complete) {
       Finding finding;
@@ -261,7 +262,13 @@ Result<bool> is_typed_span_file(const io::File& file, std::uint64_t max_memory_b
   VARVE_ASSIGN(const Slots slots, read_slots(file));
   PageReader pages(file, std::min(identity.size_bytes / k_page_bytes, k_max_pages));
   VARVE_ASSIGN(const SpanEvidence evidence, find_span_evidence(pages, slots, max_memory_bytes));
-  return evidence == SpanEvidence::proven;
+  if (evidence != SpanEvidence::parses_without_schema) {
+    return evidence == SpanEvidence::proven;
+  }
+  LoadRequest request;
+  request.max_memory_bytes = max_memory_bytes;
+  const Policy strict = Policy::strict(file.path());
+  return WorldLoad(file, request, strict).breaks_dialect();
 }
 
 Result<void> refuse_span_revision(const io::File& file, Dialect dialect) {

@@ -43,9 +43,12 @@ class SpanProbe {
         return SpanEvidence::proven;
       }
     }
-    return schema && tree.follow(header_.root_allocation) && tree.follow(header_.consolidator_state)
-               ? SpanEvidence::parses
-               : SpanEvidence::none;
+    if (!schema || !tree.follow(header_.root_allocation) ||
+        !tree.follow(header_.consolidator_state)) {
+      return SpanEvidence::none;
+    }
+    VARVE_ASSIGN(const bool is_lost, has_bad_page(*schema));
+    return is_lost ? SpanEvidence::parses_without_schema : SpanEvidence::parses;
   }
 
  private:
@@ -70,6 +73,23 @@ class SpanProbe {
       matches = escape == 0 || (escape == 1 && cursor.u16be() == 0x0200);
     }
     return matches ? SpanEvidence::parses : SpanEvidence::none;
+  }
+
+  Result<bool> has_bad_page(const std::vector<SpanEntry>& chain) {
+    for (const SpanEntry& span : chain) {
+      const std::uint64_t number = span.address / k_page_bytes;
+      if (span.form != SpanEntry::Form::ref || number < k_first_free_page) {
+        continue;
+      }
+      if (number >= pages_.page_count()) {
+        return true;
+      }
+      VARVE_ASSIGN(const base::ByteSpan page, pages_.page(number));
+      if (!decode_page(page)) {
+        return true;
+      }
+    }
+    return false;
   }
 
   // Empty if the chain is too long for a schema or lies outside the file.

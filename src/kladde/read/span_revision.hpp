@@ -55,6 +55,8 @@ enum class SpanEvidence : std::uint8_t {
   // The table and its chains are valid, or the journal begins as only that revision's does. A small
   // file of the allocation design can pass for that by chance.
   parses,
+  // The same for the table and its chains, and a page of the schema is corrupt or missing.
+  parses_without_schema,
   // The schema chain has the header's fingerprint.
   proven,
 };

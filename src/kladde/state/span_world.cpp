@@ -321,6 +321,40 @@ class SpanLoad {
   std::uint64_t memory_;
 };
 
+// Whether the file was consolidated, and has only gained a journal since. Its second header is
+// written by the next flush, which would have left other pages, or the journal that follows it.
+Result<bool> awaits_second_header(const io::File& file, const Slots& slots, const SpanWorld& world,
+                                  const LoadRequest& request, std::uint64_t page_count) {
+  if (world.slot != 0 ||
+      std::ranges::any_of(slots.bytes[1], [](std::byte b) { return b != std::byte{0}; })) {
+    return false;
+  }
+  const std::uint64_t epoch = slots.slot[0].header.epoch;
+  PageReader pages(file, page_count);
+  for (std::uint64_t number = k_first_free_page; number < page_count; ++number) {
+    const auto role = world.pages.find(number);
+    const bool is_used = role != world.pages.end();
+    if (is_used && role->second == PageRole::journal) {
+      continue;
+    }
+    VARVE_ASSIGN(const base::ByteSpan bytes, pages.page(number));
+    // The journal's large values are in data pages of its own epoch.
+    if (const auto page = decode_page(bytes)) {
+      if (page->epoch < epoch || (page->epoch > epoch && !is_used)) {
+        return false;
+      }
+      continue;
+    }
+    JournalWalker later(pages, world.journal_epoch + 1, static_cast<PageNumber>(number),
+                        request.max_memory_bytes);
+    VARVE_ASSIGN(const auto transaction, later.next());
+    if (transaction || later.went_on()) {
+      return false;
+    }
+  }
+  return true;
+}
+
 }  // namespace
 
 Result<void> load_span_world(const io::File& file, const LoadRequest& request,
@@ -337,7 +371,12 @@ Result<void> load_span_world(const io::File& file, const LoadRequest& request,
   VARVE_ASSIGN(const bool consolidated, is_consolidated(file, slots, header, page_count));
   world.other_slot_corrupt =
       header.epoch > 0 && !slots.slot[1 - world.slot].valid() && !consolidated;
-  return SpanLoad(file, page_count, request, observer, world).run(slots, header);
+  VARVE_TRY(SpanLoad(file, page_count, request, observer, world).run(slots, header));
+  if (world.other_slot_corrupt) {
+    VARVE_ASSIGN(const bool awaits, awaits_second_header(file, slots, world, request, page_count));
+    world.other_slot_corrupt = !awaits;
+  }
+  return {};
 }
 
 }  // namespace varve::kladde

@@ -6,12 +6,15 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "base/words.hpp"
 #include "engine/fill/fill.hpp"
 #include "store/repair/repair_backups.hpp"
+#include "store/repair/restore_count.hpp"
 
 namespace varve::store {
 
@@ -62,9 +65,11 @@ class CandidateSearch {
         return {};
       }
       if (way.kind == RepairWay::Kind::restore) {
-        VARVE_ASSIGN(const bool works, adopt_restore(way, *backup++));
+        const StoreBackup& restored = *backup++;
+        VARVE_ASSIGN(const bool works, adopt_restore(way, restored));
         if (works) {
           state_intact_records(ways.all()[ways.choice_of_salvage().index]);
+          name_undone_changes(ways, restored);
           return {};
         }
         continue;
@@ -143,6 +148,35 @@ class CandidateSearch {
         !store_.traits().counts_entries) {
       lost->message += "; that is up to " + model::count_of(count, "intact record");
     }
+  }
+
+  // Each of a document's two states may show changes that damage hides in the other. A salvage that
+  // is too risky to keep can still name them, so that the user can enter them again.
+  void name_undone_changes(const RepairWays& ways, const StoreBackup& backup) {
+    if (!store_.traits().counts_entries) {
+      return;
+    }
+    std::set<std::string> paths;
+    for (const RepairWay& way : ways.all()) {
+      if (!way.trial) {
+        continue;
+      }
+      for (const Json& path : changes_undone_by_restore(*way.trial, backup.path)) {
+        paths.insert(*path.as_text());
+      }
+    }
+    if (paths.empty()) {
+      return;
+    }
+    std::vector<Consequence>& all = plan_.report.consequences;
+    const std::uint64_t count =
+        std::max<std::uint64_t>(paths.size(), count_of_effect(all, Effect::changes_undone));
+    std::erase_if(all, [](const auto& one) { return is_effect(one, Effect::changes_undone); });
+    plan_.add_harm({"changes_undone", Harm::lost, Bound::at_least, count,
+                    "the restore undoes the changes to " +
+                        model::count_of(count, "entry", "entries") +
+                        ", and to any that are damaged",
+                    Json::Array(paths.begin(), paths.end())});
   }
 
   Result<void> check_salvage() const {

@@ -19,17 +19,22 @@ namespace varve::store {
 
 namespace {
 
-std::optional<RestoreCount> count_restored_entries(const model::SalvageTrial& salvage,
-                                                   const std::string& backup) {
-  if (!has_effect(salvage.report.consequences, Effect::entries_kept)) {
-    return std::nullopt;
-  }
+Result<SalvageReport> compare_document(const model::SalvageTrial& salvage,
+                                       const std::string& backup) {
   SalvageRequest request = salvage.request;
   request.target.clear();
   request.max_loss = {};
   model::change_context(request).compared_backup = backup;
   FindingList ignored(0);
-  const auto report = salvage.source->salvage(request, ignored);
+  return salvage.source->salvage(request, ignored);
+}
+
+std::optional<RestoreCount> count_restored_entries(const model::SalvageTrial& salvage,
+                                                   const std::string& backup) {
+  if (!has_effect(salvage.report.consequences, Effect::entries_kept)) {
+    return std::nullopt;
+  }
+  const auto report = compare_document(salvage, backup);
   RestoreCount count;
   for (Consequence one : report ? report->consequences : std::vector<Consequence>()) {
     if (one.code == model::k_restore_undoes) {
@@ -179,6 +184,13 @@ std::optional<RestoreCount> count_restore(const Format& format, const std::strin
     return count_restored_entries(salvage, backup);
   }
   return count_restored_records(format, path, salvage, backup).value_or(std::nullopt);
+}
+
+Json::Array changes_undone_by_restore(const model::SalvageTrial& salvage,
+                                      const std::string& backup) {
+  const auto report = compare_document(salvage, backup);
+  const Json* const paths = report ? report->detail.find("undone_by_restore") : nullptr;
+  return paths != nullptr ? *paths->as_array() : Json::Array();
 }
 
 }  // namespace varve::store

@@ -28,4 +28,9 @@ std::optional<RestoreCount> count_restore(const Format& format, const std::strin
                                           const model::SalvageTrial& salvage,
                                           const std::string& backup);
 
+// The paths of a document's entries that differ from the backup's, as far as this dry run can read
+// them. It need not be a salvage that is fit to keep.
+Json::Array changes_undone_by_restore(const model::SalvageTrial& salvage,
+                                      const std::string& backup);
+
 }  // namespace varve::store

@@ -7,6 +7,7 @@
 #include "store/repair/salvage.hpp"
 #include "tests/kladde/salvaging.hpp"
 #include "varve/kladde_document.hpp"
+#include "varve/repair.hpp"
 
 namespace varve::kladde::test {
 namespace {
@@ -209,6 +210,45 @@ TEST_F(DocumentRepair, ASalvageIsNotAdvisedWhereItCannotHelp) {
               ::testing::EndsWith("run `varve repair` with --backups DIR"));
   EXPECT_TRUE(
       counts(model::consequences_in(salvage().report.detail)).contains("document_unusable"));
+}
+
+TEST_F(DocumentRepair, ARestoreNamesTheChangesThatItGivesUp) {
+  must(add(0, 1000).close());
+  Stock open = add(1000, 1200);
+  must(open.sync());
+  must(kladde().backup(files, "/d", "/b", {}));
+  must(open.close());
+  Stock today = add(1200, 1270);
+  for (int number = 7; number < 1200; number += 40) {
+    must(today.root().put(std::to_string(number), value_of(-number)));
+  }
+  must(today.close());
+  const base::Bytes intact = must(files.get("/d"));
+  RepairRequest request{.backups = "/b", .dry_run = true};
+  request.files = &files;
+  int restores = 0;
+  const PageSet tables = world().tree.page_set;
+  for (const auto& [first, end] : tables.runs()) {
+    for (std::uint64_t page = first; page < end; ++page) {
+      zero(page * k_page_bytes);
+      const RepairReport plan = must(repair("/d", request));
+      must(files.rot("/d", 0, intact));
+      if (plan.method != RepairMethod::restore) {
+        continue;
+      }
+      ++restores;
+      const auto undone =
+          std::ranges::find(plan.consequences, "changes_undone", &Consequence::code);
+      ASSERT_NE(undone, plan.consequences.end()) << "page " << page;
+      const auto is_changed = [](const Json& path) {
+        const int number = std::stoi(path.as_text()->substr(1));
+        return number >= 1200 || number % 40 == 7;
+      };
+      EXPECT_GE(std::ranges::count_if(undone->items, is_changed), 70) << "page " << page;
+      EXPECT_TRUE(std::ranges::all_of(undone->items, is_changed)) << "page " << page;
+    }
+  }
+  EXPECT_GT(restores, 0);
 }
 
 TEST_F(DocumentRepair, OnAFullDiskALostHeaderIsSavedBeforeTheFirstChange) {

@@ -5,6 +5,7 @@
 #include "kladde/commands/view.hpp"
 #include "kladde/state/span_world.hpp"
 #include "tests/kladde/foreign.hpp"
+#include "varve/salvage.hpp"
 
 namespace varve::kladde::test {
 namespace {
@@ -96,6 +97,17 @@ TEST_F(SpanText, ExternalBytesThatDidNotReachTheDiskAreATornTail) {
   std::ranges::copy(framed_page(k_kind_data, 2, bytes_of("abc")),
                     bytes_.begin() + 6 * k_page_bytes);
   EXPECT_EQ(outcome(), R"(clean "abcsea")");
+}
+
+TEST_F(SpanText, ASalvageRemovesOnlyATornTail) {
+  journal(2, 4, {"00 01 73", "00 00 01 02 00 03 8bc001 b73f4b36"});
+  const auto files = memory(bytes_);
+  SalvageRequest request;
+  request.target = "/salvaged";
+  FindingList findings;
+  EXPECT_EQ(must(format().salvage(*files, k_path, request, findings)).verdict, Verdict::torn);
+  bytes_ = files->get(request.target).value();
+  EXPECT_EQ(outcome(), R"(clean "sea")");
 }
 
 TEST_F(SpanText, ChecksumMismatchesAreDamage) {

@@ -63,6 +63,10 @@ constexpr std::array k_options = {
     OptionSpec{"hold", "",
                "keep each job that may have lost an event from starting, until `varve job release`",
                "salvage"},
+    OptionSpec{"jobs-from", "BACKUP",
+               "with --yes: add the jobs of this backup that a rolled-back queue lacks, and hold "
+               "those that have not ended",
+               "repair"},
     OptionSpec{"unchecked", "",
                "append any well-formed record without checking it against the jobs (for test data)",
                "append"},

@@ -135,6 +135,13 @@ class Repair(RepairTest):
         self.assertIn("--list", "".join(self.repair(store, expect=2)))
         self.assertNotIn("--list", "".join(self.repair(store, "--list", expect=2)[:-1]))
 
+    def test_the_bounds_of_a_gap_limit_the_loss(self):
+        store = self.work / "jss"
+        (store / self.make("jss", store)[4].file).unlink()
+        lines = self.repair(store, expect=2)
+        self.assertIn("up to 3 rows", " ".join(lines))
+        self.assertIn("Lost: up to 3 records.", self.consent(lines)[-1])
+
     def test_a_cut_end_proves_nothing(self):
         for kind, method in (("jss", "recover"), ("tay2", "salvage")):
             with self.subTest(kind):

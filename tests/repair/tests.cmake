@@ -14,6 +14,8 @@ if(TARGET varve_tool AND TARGET varve_python)
            COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/nightly_test.py")
   add_test(NAME repair.queue_backup
            COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/queue_backup_test.py")
-  set_tests_properties(repair.nightly repair.queue_backup PROPERTIES ENVIRONMENT
+  add_test(NAME repair.keeps
+           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/keeps_test.py")
+  set_tests_properties(repair.nightly repair.queue_backup repair.keeps PROPERTIES ENVIRONMENT
     "PYTHONPATH=${PROJECT_BINARY_DIR}/bindings/python;VARVE=$<TARGET_FILE:varve_tool>")
 endif()

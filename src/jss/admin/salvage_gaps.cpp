@@ -314,6 +314,18 @@ class GapFinder {
   std::vector<model::Gap> found_;
 };
 
+// 0 unless the archive shows both ends of each gap.
+std::uint64_t numbers_in_gaps(std::span<const model::Gap> gaps) {
+  std::uint64_t sum = 0;
+  for (const model::Gap& gap : gaps) {
+    if (!gap.is_own_loss() || gap.listed_origin == model::Gap::Origin::lost_end) {
+      return 0;
+    }
+    sum += gap.last.value_or(0) - gap.first.value_or(0) + 1;
+  }
+  return sum;
+}
+
 }  // namespace
 
 Result<std::vector<Finding>> missing_ends(Archive& log) {
@@ -393,11 +405,15 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
   const std::uint64_t lost = report.lost.records;
   const bool is_unknown = report.unknown_records != 0 || (report.absent_unknown && !gaps.empty());
   if (report.verdict == Verdict::damaged && (lost != 0 || is_unknown)) {
+    std::string amount = lost != 0 ? model::count_of(lost, "row") : "an unknown number of rows";
+    if (const std::uint64_t most = lost == 0 ? numbers_in_gaps(gaps) : 0; most != 0) {
+      amount = "up to " + model::count_of(most, "row");
+      report.detail.set("max_lost_records", most);
+    }
     model::add_consequence(
         report, {"records_lost", Harm::lost, is_unknown ? Bound::at_least : Bound::exact, lost,
                  fmt::format("{}{} {} be missing; if one is a deletion, its record stays live",
-                             is_unknown && lost != 0 ? "at least " : "",
-                             lost != 0 ? model::count_of(lost, "row") : "an unknown number of rows",
+                             is_unknown && lost != 0 ? "at least " : "", amount,
                              lost != 0 || report.unknown_records != 0 ? "will" : "may")});
   } else if (report.verdict == Verdict::torn && gaps.empty()) {
     model::add_consequence(report, unfinished_end());

@@ -14,6 +14,7 @@
 #include "model/lost_header_file.hpp"
 #include "store/backup/backup_series.hpp"
 #include "store/backup/compare_copies.hpp"
+#include "store/repair/joined_jobs.hpp"
 #include "store/repair/repair_backups.hpp"
 
 namespace varve::store {
@@ -38,6 +39,9 @@ Result<Succession> compare_with_plan(const RepairSubject& store, const RepairPla
 }
 
 std::string way_back_to(const RepairSubject& store, const StoreBackup& backup) {
+  if (const auto command = command_to_join_jobs(store, backup.path)) {
+    return "to keep the jobs of both, run `" + *command + '`';
+  }
   return "to give up all that is newer and return to that backup, run `" +
          restore_command(store.name, store.request, backup.path) + '`';
 }

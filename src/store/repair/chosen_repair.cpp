@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <iterator>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -84,9 +85,7 @@ void plan_rewinds(const RepairSubject& store, RepairPlan& plan) {
            plan.trial->source->alters(place.file);
   });
   for (const model::LostPlace& place : plan.rewinds) {
-    std::erase_if(plan.report.consequences, [&](const Consequence& one) {
-      return is_effect(one, Effect::warning) && one.message.starts_with(place.file);
-    });
+    std::erase_if(plan.warnings, [&place](const Finding& one) { return one.file == place.file; });
     plan.add_harm({"consumer_rewound", Harm::changed, Bound::at_least, 0,
                    "consumer " + place.consumer +
                        " has lost its place, so it continues at the first record"});
@@ -138,6 +137,21 @@ void plan_settings_after_restore(const RepairSubject& store, RepairPlan& plan) {
         plan.fills_settings = true;
         return;
       }
+    }
+  }
+}
+
+// The first of each code stands for the others.
+void state_warnings(RepairPlan& plan) {
+  std::set<std::string> codes;
+  for (const Finding& one : plan.warnings) {
+    if (codes.insert(one.code).second) {
+      plan.report.consequences.push_back({"warning",
+                                          Harm::none,
+                                          Bound::exact,
+                                          1,
+                                          (one.file.empty() ? "" : one.file + ": ") + one.message,
+                                          {Json(one.code)}});
     }
   }
 }
@@ -205,6 +219,13 @@ void adopt_salvage(RepairSubject& store, RepairPlan& plan, const RepairWays& way
   if (Consequence* const gaps = find_effect(plan.report.consequences, Effect::gaps);
       gaps != nullptr && gaps->items.size() == 1) {
     gaps->message += " (" + *gaps->items.front().as_text() + ')';
+  }
+  // The ways were ranked by the least that they lose. A restore covers a loss without an amount.
+  const Json* const most = plan.trial->report.detail.find("max_lost_records");
+  if (Consequence* const lost = find_effect(plan.report.consequences, Effect::records_lost);
+      lost != nullptr && most != nullptr && !store.follows_restore) {
+    lost->bound = Bound::at_most;
+    lost->count = *most->as_uint64();
   }
   if (Consequence* const unproven = find_effect(plan.report.consequences, Effect::unproven_fill)) {
     unproven->count = fill.unproven_records;
@@ -292,7 +313,7 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
         examine_store(store.format, store.files, backup.path, store.open, true)
             .value_or(StoreCondition{Verdict::damaged});
     plan.has_backup_faults = saved.verdict != Verdict::clean || !saved.warnings.empty();
-    std::ranges::copy(saved.warnings, std::back_inserter(plan.report.consequences));
+    plan.warnings = saved.warnings;
   }
   if (store.is_gone()) {
     // The store may be intact elsewhere, so no unattended --yes must put an older one here.
@@ -307,6 +328,7 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
 
 Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan) {
   plan_rewinds(store, plan);
+  state_warnings(plan);
   plan_for_other_files(store, plan);
   plan_settings_after_restore(store, plan);
   VARVE_ASSIGN(const model::StoreHistory history,

@@ -16,10 +16,12 @@ struct RepairPlan {
   std::optional<model::SalvageTrial> trial;         // of the store's salvage or fill
   std::optional<model::SalvageTrial> backup_trial;  // if a damaged backup is restored
   std::vector<Consequence> passed_over;             // notes on backups, which end the report
+  std::vector<Finding> warnings;  // of a store that is left alone, or of the restored one
   std::vector<model::LostPlace> rewinds;
   std::vector<model::IntentChange> lost_consumers;  // for IntentRules::keep
   bool fills_settings = false;                      // after the restore, from another backup
   bool has_backup_faults = false;                   // so the restored store will have them too
+  bool joins_jobs = false;                          // see joined_jobs.hpp
 
   void add_harm(Consequence consequence);
   // Older backups follow newer ones.

@@ -20,6 +20,7 @@ enum class Effect : std::uint8_t {
   end_lost,
   end_unfinished,
   end_unproven,
+  ended_jobs_vanish,
   entries_kept,
   fault_remains,
   fields_lost,
@@ -31,6 +32,7 @@ enum class Effect : std::uint8_t {
   jobs_may_vanish,
   jobs_recovered,
   jobs_run_again,
+  jobs_vanish,
   newer_changes_lost,
   newer_gaps_lost,
   nothing_kept,
@@ -42,39 +44,18 @@ enum class Effect : std::uint8_t {
   unproven_fill,
   unreadable_bytes,
   values_outdated,
-  warning,
 };
 
-inline constexpr std::array k_effect_codes = {"allocations_zeroed",
-                                              "backup_torn",
-                                              "changes_undone",
-                                              "end_lost",
-                                              "end_unfinished",
-                                              "end_unproven",
-                                              "entries_kept",
-                                              "fault_remains",
-                                              "fields_lost",
-                                              "gap_bounds_lost",
-                                              "gaps",
-                                              "gaps_return",
-                                              "jobs_held",
-                                              "jobs_may_run_again",
-                                              "jobs_may_vanish",
-                                              "jobs_recovered",
-                                              "jobs_run_again",
-                                              "newer_changes_lost",
-                                              "newer_gaps_lost",
-                                              "nothing_kept",
-                                              "other_generation",
-                                              "policy_changes",
-                                              "records_lost",
-                                              "schedules_go_back",
-                                              "start_lost",
-                                              "unproven_fill",
-                                              "unreadable_bytes",
-                                              "values_outdated",
-                                              "warning"};
-static_assert(k_effect_codes.size() == std::to_underlying(Effect::warning) + 1);
+inline constexpr std::array k_effect_codes = {
+    "allocations_zeroed", "backup_torn",       "changes_undone",     "end_lost",
+    "end_unfinished",     "end_unproven",      "ended_jobs_vanish",  "entries_kept",
+    "fault_remains",      "fields_lost",       "gap_bounds_lost",    "gaps",
+    "gaps_return",        "jobs_held",         "jobs_may_run_again", "jobs_may_vanish",
+    "jobs_recovered",     "jobs_run_again",    "jobs_vanish",        "newer_changes_lost",
+    "newer_gaps_lost",    "nothing_kept",      "other_generation",   "policy_changes",
+    "records_lost",       "schedules_go_back", "start_lost",         "unproven_fill",
+    "unreadable_bytes",   "values_outdated"};
+static_assert(k_effect_codes.size() == std::to_underlying(Effect::values_outdated) + 1);
 
 inline bool is_effect(const Consequence& one, Effect effect) {
   return one.code == k_effect_codes.at(std::to_underlying(effect));

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <iterator>
 #include <optional>
 #include <string>
 #include <utility>
@@ -19,6 +18,7 @@
 #include "store/backup/backup_directory.hpp"
 #include "store/repair/backup_warnings.hpp"
 #include "store/repair/candidate_search.hpp"
+#include "store/repair/joined_jobs.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/repair_ways.hpp"
 #include "store/repair/store_condition.hpp"
@@ -72,6 +72,12 @@ class Gatherer {
   }
 
   Result<void> run(const UnreadableBackups& unreadable) {
+    if (store_.request.options.contains(k_jobs_from_option)) {
+      VARVE_TRY(plan_joined_jobs(store_, plan_));
+      now_.method = plan_.report.method;
+      now_.verdict = plan_.joins_jobs ? Verdict::damaged : Verdict::clean;
+      return {};
+    }
     now_.is_backup_named = !store_.request.restore.empty();
     if (now_.is_backup_named) {
       VARVE_TRY(try_named_backup());
@@ -261,7 +267,7 @@ class Gatherer {
     }
     VARVE_TRY(compare_with_backups(ways, found.warns_of("no_active_segment")));
     if (plan_.report.method == RepairMethod::none) {
-      std::ranges::move(found.warnings, std::back_inserter(plan_.report.consequences));
+      plan_.warnings = std::move(found.warnings);
     } else {
       now_.verdict = Verdict::damaged;
     }

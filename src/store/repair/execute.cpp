@@ -102,10 +102,28 @@ Result<void> record_consent(const RepairSubject& store, const std::string& stage
   return store.files.check();  // the new store must not rest on a failed read either
 }
 
+// The joined queue has all that the store had, so it can lack only jobs of the backup whose ids it
+// uses itself. The operator has given those up.
+Result<void> record_joining(const RepairSubject& store, const std::string& staged,
+                            StoreEvent& event) {
+  const StoreBackup& backup = store.backups.front();
+  const bool has_all =
+      has_lost_records(store.format, store.files, staged, backup, store.open) == false;
+  event.loss = has_all ? StoreEvent::Loss::none : StoreEvent::Loss::unknown;
+  event.base = backup.id;
+  if (backup.id != 0) {
+    event.considered = {backup.id};
+  }
+  return store.files.check();
+}
+
 Result<void> replace_by_salvage(RepairSubject& store, RepairPlan& plan) {
   VARVE_ENSURE(store.held && plan.trial);
   RepairReport& report = plan.report;
   const auto describe = [&](const std::string& staged, StoreEvent& event) {
+    if (plan.joins_jobs) {
+      return record_joining(store, staged, event);
+    }
     // The plan may know of a loss that the salvage does not.
     if (shows_unplanned_loss(store, staged, report) || report.harm() >= Harm::lost) {
       event.loss = StoreEvent::Loss::unknown;

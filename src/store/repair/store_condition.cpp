@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "engine/files/tree_walk.hpp"
 #include "engine/fill/fill.hpp"
@@ -14,25 +15,20 @@
 namespace varve::store {
 
 bool StoreCondition::warns_of(const std::string& code) const {
-  return std::ranges::any_of(warnings, [&code](const Consequence& warning) {
-    return warning.items.front().text() == Json(code).text();
-  });
+  return std::ranges::count(warnings, code, &Finding::code) != 0;
 }
 
 Result<StoreCondition> examine_store(const Format& format, io::FileSystem& files,
                                      const std::string& path, const OpenOptions& options,
                                      bool is_quick) {
   StoreCondition out;
-  model::FindingTap findings(nullptr, [&out](const Finding& finding) {
+  std::set<std::pair<std::string, std::string>> warned;
+  model::FindingTap findings(nullptr, [&](const Finding& finding) {
     if (finding.severity == Severity::error && !out.first_error) {
       out.first_error = finding;
-    } else if (finding.severity == Severity::warning && !out.warns_of(finding.code)) {
-      out.warnings.push_back({"warning",
-                              Consequence::Harm::none,
-                              Consequence::Bound::exact,
-                              1,
-                              (finding.file.empty() ? "" : finding.file + ": ") + finding.message,
-                              {Json(finding.code)}});
+    } else if (finding.severity == Severity::warning &&
+               warned.emplace(finding.code, finding.file).second) {
+      out.warnings.push_back(finding);
     }
   });
   VerifyRequest verify;

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "engine/replace/salvage_trial.hpp"
-#include "varve/consequence.hpp"
 #include "varve/store.hpp"
 
 namespace varve::store {
@@ -16,7 +15,7 @@ namespace varve::store {
 struct StoreCondition {
   Verdict verdict = Verdict::clean;
   std::optional<Finding> first_error = {};
-  std::vector<Consequence> warnings = {};  // one for each code
+  std::vector<Finding> warnings = {};  // one for each code and file
 
   bool warns_of(const std::string& code) const;
 };

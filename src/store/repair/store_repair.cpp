@@ -8,6 +8,7 @@
 #include "store/repair/backup_warnings.hpp"
 #include "store/repair/evidence.hpp"
 #include "store/repair/execute.hpp"
+#include "store/repair/joined_jobs.hpp"
 #include "store/repair/repair_backups.hpp"
 
 namespace varve::store {
@@ -22,6 +23,11 @@ std::unexpected<Error> refuse(const RepairSubject& store, const Evidence& found,
       "To accept the store as it is, take its next backup. To go back to the backup, run `" +
       restore_command(store.name, store.request, found.other_backup) + '`';
   const auto other = std::ranges::find(store.backups, found.other_backup, &StoreBackup::path);
+  if (refusal == Refusal::replaced || refusal == Refusal::diverged) {
+    if (const auto command = command_to_join_jobs(store, found.other_backup)) {
+      choice.insert(0, "To keep the jobs of both, run `" + *command + "`. ");
+    }
+  }
   if (const auto* const rival = other != store.backups.end() ? rival_of(store, *other) : nullptr) {
     choice += ". But " + two_stores_warning(rival->path);
   }
@@ -40,8 +46,8 @@ std::unexpected<Error> refuse(const RepairSubject& store, const Evidence& found,
           choice);
     case Refusal::diverged:
       return damaged("the store verifies, but has lost records of " + found.other_backup +
-                     ", and no repair can put them back among its newer ones; nothing was changed. "
-                     "Keep that backup, and read them from there. " +
+                     ", and has newer ones in their place; nothing was changed. Keep that backup, "
+                     "which has them. " +
                      choice);
     case Refusal::hopeless:
     case Refusal::none:

@@ -9,6 +9,7 @@
 #include "base/words.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/tree_copy.hpp"
+#include "tay/admin/other_jobs.hpp"
 #include "tay/admin/repair_impact.hpp"
 #include "tay/admin/salvage_from_backup.hpp"
 #include "tay/admin/salvage_retention.hpp"
@@ -36,7 +37,8 @@ struct EpochSurvey {
   bool has_unknown = false;  // in the files' contents
   BackupJobs recovered;      // they are in `found`
   SalvagedTerms terms;
-  BackupJobs recoverable;  // they would be, with the option `hold`
+  BackupJobs recoverable;          // they would be, with the option `hold`
+  std::optional<OtherJobs> other;  // set if `recovered` has those of k_jobs_from_option
 
   // The word for the first fault in [begin, end) of a file.
   std::string fault_in(const std::string& file, std::uint64_t begin, std::uint64_t end,
@@ -101,11 +103,19 @@ Result<EpochSurvey> survey_epoch(io::FileSystem& files, const Snapshot& snapshot
                 "the current epoch cannot be found; restore CURRENT and its epoch from a backup",
                 snapshot.path);
   }
-  if (out.rebuild) {
+  if (const auto backup = request.options.find(k_jobs_from_option);
+      backup != request.options.end()) {
+    VARVE_ASSIGN(out.other,
+                 join_other_jobs(files, snapshot, backup->second,
+                                 {.threads = request.threads, .budgets = options.budgets},
+                                 out.found, out.recovered));
+    VARVE_TRY(out.terms.add_from_backup(files, *snapshot.root, out.recovered));
+    out.rebuild = true;
+  } else if (out.rebuild) {
     VARVE_ASSIGN(out.recoverable,
                  find_jobs_in_backups(files, snapshot, out.found, request, options.budgets));
   }
-  if (request.options.contains("hold")) {
+  if (request.options.contains("hold") && !out.other) {
     std::swap(out.recovered, out.recoverable);
     add_backup_jobs(out.recovered, out.found);
     VARVE_TRY(out.terms.add_from_backup(files, *snapshot.root, out.recovered));
@@ -158,11 +168,7 @@ class EpochSalvage {
     report_.lost.records = found_.totals.lost;
     report_.detail.set("store_id", base::to_hex(manifest_.store_id))
         .set("epoch", survey_.rebuild ? "rebuilt" : "copied");
-    VARVE_ASSIGN(const Examination prefix, replay_kept_prefix());
-    const JobTable& jobs = has_shorter_state() ? prefix.jobs : found_.jobs;
-    impact_.count_backup(request_.options.contains("hold") ? survey_.recovered
-                                                           : survey_.recoverable);
-    VARVE_ASSIGN(const Holds holds, impact_.finish(jobs, survey_.rebuild, report_));
+    VARVE_ASSIGN(const Holds holds, state_impact());
     if (output_ != nullptr) {
       VARVE_TRY(end_store(files, holds));
     }
@@ -170,6 +176,21 @@ class EpochSalvage {
   }
 
  private:
+  // Returns the holds of the new store.
+  Result<Holds> state_impact() {
+    if (survey_.other) {
+      for (const Consequence& one : survey_.other->consequences) {
+        model::add_consequence(report_, one);
+      }
+      return survey_.other->holds;
+    }
+    VARVE_ASSIGN(const Examination prefix, replay_kept_prefix());
+    const JobTable& jobs = has_shorter_state() ? prefix.jobs : found_.jobs;
+    impact_.count_backup(request_.options.contains("hold") ? survey_.recovered
+                                                           : survey_.recoverable);
+    return impact_.finish(jobs, survey_.rebuild, report_);
+  }
+
   // The survey has also applied the records after the prefix that a copy keeps.
   bool has_shorter_state() const { return !survey_.rebuild && report_.set_aside.records != 0; }
 

@@ -12,6 +12,7 @@
 #include "io/read_meter.hpp"
 #include "model/options.hpp"
 #include "tay/admin/epoch_salvage.hpp"
+#include "tay/admin/other_jobs.hpp"
 #include "tay/admin/repair_impact.hpp"
 #include "tay/admin/salvage_choice.hpp"
 #include "tay/admin/shared_segments.hpp"
@@ -387,6 +388,10 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   const Verdict side_files = has_damaged_side_file ? Verdict::damaged : Verdict::clean;
   if (snapshot.version != 1) {
     return salvage_epoch(files, snapshot, request, options, side_files, findings);
+  }
+  if (request.options.contains(k_jobs_from_option)) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "only a Store v2 can take the jobs of a backup; `varve convert` makes one", path);
   }
   Reasons reasons;
   ExamineRequest examine_with{.threads = request.threads, .budgets = options.budgets};

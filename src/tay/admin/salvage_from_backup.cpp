@@ -286,13 +286,8 @@ class BackupComparison {
     OrphanReplay replay;
     const auto take = [&](std::uint32_t index, const JobValues& values) -> Result<bool> {
       const Job& job = saved_.jobs.jobs()[index];
-      BackupJob one{job,
-                    {values.definition.bytes.begin(), values.definition.bytes.end()},
-                    std::string(values.definition.queue_key),
-                    std::string(values.definition.worker_key),
-                    {values.result.begin(), values.result.end()},
-                    saved_.epoch.result(index).at,
-                    surviving(job) == nullptr};
+      BackupJob one = backup_job_of(saved_, index, values);
+      one.is_lost = surviving(job) == nullptr;
       const auto records = loss_.orphans.find(job.id);
       const bool has_records = records != loss_.orphans.end();
       if (has_records && !replay.run(one, records->second, out.replayed)) {
@@ -351,6 +346,15 @@ class BackupComparison {
 };
 
 }  // namespace
+
+BackupJob backup_job_of(const Examination& saved, std::uint32_t index, const JobValues& values) {
+  return {saved.jobs.jobs()[index],
+          {values.definition.bytes.begin(), values.definition.bytes.end()},
+          std::string(values.definition.queue_key),
+          std::string(values.definition.worker_key),
+          {values.result.begin(), values.result.end()},
+          saved.epoch.result(index).at};
+}
 
 Result<BackupJobs> find_jobs_in_backups(io::FileSystem& files, const Snapshot& snapshot,
                                         const Examination& found, const SalvageRequest& request,

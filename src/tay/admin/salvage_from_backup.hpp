@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "tay/read/examine.hpp"
+#include "tay/read/job_values.hpp"
 #include "tay/read/v2_root.hpp"
 #include "varve/salvage.hpp"
 
@@ -34,6 +35,9 @@ struct BackupJob {
   std::uint64_t result_at = 0;
   bool is_lost = true;  // otherwise the store has the job, and has lost only its result
 };
+
+// The job with this index in a backup's examination.
+BackupJob backup_job_of(const Examination& saved, std::uint32_t index, const JobValues& values);
 
 struct BackupJobs {
   std::string from;  // the backup's store

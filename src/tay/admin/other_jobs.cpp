@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tay/admin/other_jobs.hpp"
+
+#include <cstdint>
+#include <utility>
+
+#include "model/consequences.hpp"
+#include "tay/admin/affected_jobs.hpp"
+#include "tay/read/job_values.hpp"
+#include "tay/write/epoch_writer.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+enum class Joining : std::uint8_t { leave, take, hold_own };
+
+Joining joining_of(const Job& saved, const Job* own, const Manifest& manifest) {
+  if (own == nullptr) {
+    return has_expired(saved, manifest) ? Joining::leave : Joining::take;
+  }
+  if (is_terminal(own->state)) {
+    return Joining::leave;
+  }
+  if (own->inserted_at != saved.inserted_at) {
+    const bool has_started = saved.attempted_at != k_nil || is_terminal(saved.state);
+    return has_started ? Joining::hold_own : Joining::leave;
+  }
+  const bool is_final = saved.state == JobState::completed || saved.state == JobState::cancelled;
+  return is_final || saved.revision > own->revision ? Joining::take : Joining::leave;
+}
+
+// Nothing that reads the joined jobs needs the table's charge for the live ones, which this skips.
+void forget_job(const Id& id, Examination& found) {
+  if (const auto index = found.jobs.index_of(id)) {
+    found.epoch.remove_job(*index, static_cast<std::uint32_t>(found.jobs.size() - 1));
+    found.jobs.remove(*index);
+  }
+}
+
+// The ids of the backup's schedules that are active in only one of the two.
+Json::Array differing_schedules(const Schedules& saved, const Schedules& own) {
+  Json::Array ids;
+  for (const auto& [id, schedule] : saved) {
+    const auto same = own.find(id);
+    if ((schedule.cancelled_at == k_nil) !=
+        (same != own.end() && same->second.cancelled_at == k_nil)) {
+      ids.emplace_back(id);
+    }
+  }
+  return ids;
+}
+
+void state_joined_jobs(const BackupJobs& taken, Json::Array left, Json::Array schedules,
+                       std::vector<Consequence>& out) {
+  Json::Array jobs;
+  for (const auto& [id, one] : taken.jobs) {
+    jobs.push_back(affected_job(id, one.job.state, one.worker_key));
+  }
+  if (const std::uint64_t count = jobs.size(); count != 0) {
+    out.push_back({"jobs_recovered", model::Harm::none, model::Bound::exact, count,
+                   model::count_of(count, "job") + " will be taken from " + taken.from,
+                   std::move(jobs)});
+  }
+  if (const std::uint64_t count = left.size(); count != 0) {
+    out.push_back({"follow_up", model::Harm::none, model::Bound::exact, count,
+                   "only the backup keeps its version of " + model::count_of(count, "job") +
+                       ", because the queue has another with the same id",
+                   std::move(left)});
+  }
+  if (const std::uint64_t count = schedules.size(); count != 0) {
+    out.push_back({"follow_up", model::Harm::none, model::Bound::exact, count,
+                   "the backup differs in " + model::count_of(count, "schedule") +
+                       ", which no repair takes; compare `varve job schedules` of the two",
+                   std::move(schedules)});
+  }
+}
+
+}  // namespace
+
+Result<OtherJobs> join_other_jobs(io::FileSystem& files, const Snapshot& snapshot,
+                                  const std::string& backup, const ExamineRequest& reading,
+                                  Examination& found, BackupJobs& taken) {
+  if (found.first || !snapshot.v2->manifest) {
+    return fail(ErrorCode::damaged, "repair",
+                "the queue is not intact; repair it without --jobs-from first", snapshot.path);
+  }
+  VARVE_ASSIGN(const Snapshot copy, take_snapshot(files, backup, k_no_limit));
+  if (!copy.v2) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "jobs can be taken only from a Store v2; `varve convert` makes one", backup);
+  }
+  VARVE_ASSIGN(const Examination saved, examine(copy, reading));
+  if (saved.first && saved.first->verdict != Verdict::torn) {
+    return fail(ErrorCode::damaged, "backup-damaged", "the backup is damaged; name another one",
+                backup);
+  }
+  OtherJobs out;
+  VARVE_ASSIGN(out.holds, read_holds(*snapshot.root));
+  AffectedJobs affected;
+  const auto hold = [&](const Job& job, const JobTable& table) {
+    out.holds[job.id] = job.inserted_at;
+    affected.add(JobFate::may_run_again, job.id, job.state, table.text(job.worker));
+  };
+  std::vector<std::uint32_t> wanted;
+  Json::Array left;
+  for (const std::uint32_t index : saved.jobs.sorted()) {
+    const Job& job = saved.jobs.jobs()[index];
+    const Job* const own = found.jobs.find(job.id);
+    const Joining joining = joining_of(job, own, *snapshot.v2->manifest);
+    if (joining != Joining::take && own != nullptr &&
+        (own->inserted_at != job.inserted_at || own->revision < job.revision)) {
+      left.push_back(affected_job(job.id, job.state, saved.jobs.text(job.worker)));
+    }
+    if (joining == Joining::hold_own && !is_on_hold(out.holds, *own)) {
+      hold(*own, found.jobs);
+    } else if (joining == Joining::take) {
+      wanted.push_back(index);
+      if (!is_terminal(job.state)) {
+        hold(job, saved.jobs);
+      }
+    }
+  }
+  taken.from = backup;
+  const auto take = [&](std::uint32_t index, const JobValues& values) -> Result<bool> {
+    const Job& job = saved.jobs.jobs()[index];
+    forget_job(job.id, found);
+    taken.jobs.emplace(job.id, backup_job_of(saved, index, values));
+    return true;
+  };
+  VARVE_TRY(for_each_job(copy, saved, wanted, take));
+  add_backup_jobs(taken, found);
+  out.consequences = std::move(affected).consequences(true);
+  state_joined_jobs(taken, std::move(left),
+                    differing_schedules(saved.epoch.schedules(), found.epoch.schedules()),
+                    out.consequences);
+  return out;
+}
+
+}  // namespace varve::tay

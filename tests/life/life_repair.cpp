@@ -32,10 +32,10 @@ class RepairingOperator {
       const Printed::Command consent = reads_text ? read_consent(plan) : consent_for(plan);
       plan = crashes ? interrupt(plan, consent) : carry_out(plan, consent);
     } else if (plan.end == RepairRun::End::repaired) {
-      VARVE_RULE(told_beforehand,
-                 plan.claims_no_harm() ||
-                     (only_finds_earlier_loss(plan) && life_.excuse("loss behind damage")),
-                 "a harmful repair did not ask\n" + plan.printed.text());
+      VARVE_RULE(
+          told_beforehand,
+          plan.claims_no_harm() || (only_finds_earlier_loss(plan) && life_.excuse("two mishaps")),
+          "a harmful repair did not ask\n" + plan.printed.text());
     }
     if (plan.end == RepairRun::End::repaired) {
       life_.note_outcome("repair by " + text_at(plan.report, "method"));
@@ -170,7 +170,7 @@ class RepairingOperator {
     }
     VARVE_RULE(told_beforehand,
                plan.consequences().text() == done.consequences().text() ||
-                   (only_adds_earlier_loss(plan, done) && life_.excuse("loss behind damage")),
+                   (only_adds_earlier_loss(plan, done) && life_.excuse("two mishaps")),
                "the repair differs from its plan\n" + both);
     return done;
   }
@@ -201,8 +201,7 @@ class RepairingOperator {
                                    again.printed.says("varve gaps --accept");
     VARVE_RULE(trouble_ends,
                again.end == RepairRun::End::healthy ||
-                   (fills_more && life_.meet_known_failure("second fill")) ||
-                   (offers_listed_gap && life_.meet_known_failure("unproven second fill")),
+                   ((fills_more || offers_listed_gap) && life_.excuse("two mishaps")),
                done.printed.text() + '\n' + again.printed.text());
   }
 

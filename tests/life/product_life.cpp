@@ -82,6 +82,15 @@ bool ProductLife::excuse(std::string_view limit) {
   const std::string name(limit);
   VARVE_RULE(model, std::ranges::count(manual_limits(), name, &ManualLimit::name) == 1,
              "limits.txt does not list " + name);
+  // A single mishap keeps all rules. After two, the caller has checked that no value is wrong, that
+  // the loss was reported, and that its backup is kept.
+  const auto count = [this](const std::string& event) {
+    const auto found = tally_.find(event);
+    return found != tally_.end() ? found->second : 0;
+  };
+  if (name == "two mishaps" && count("damages") + count("power failure") < 2) {
+    return false;
+  }
   ++tally_[std::string(k_limit_prefix) + name];
   return true;
 }

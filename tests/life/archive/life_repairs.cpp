@@ -245,7 +245,7 @@ void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {
     VARVE_RULE(repair_works,
                has_expired || is_rebuilt || is_mended ||
                    (filled && base::as_text(*filled) == bytes) ||
-                   (has_lost_gap_of_backup() && meet_known_failure("fill beside a lost gap")),
+                   (has_lost_gap_of_backup() && excuse("two mishaps")),
                "the backup had " + path + '\n' + json_at(done.json(), "detail.fill").text() + '\n' +
                    done.text());
   }

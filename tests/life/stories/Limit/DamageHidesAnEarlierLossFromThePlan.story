@@ -1,7 +1,7 @@
 life log
 seed 112000003
 operator repair
-shows limit: loss behind damage
+shows limit: two mishaps
 29 append
 34 backup: copy
 36 harm: shortened file in seg_0.bin

@@ -1,7 +1,7 @@
 life archive without readers
 seed 38028401
 operator repair
-shows known failure: second fill
+shows limit: two mishaps
 2 seal
 6 crash: power failure
 7 seal

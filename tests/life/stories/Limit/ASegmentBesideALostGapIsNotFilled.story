@@ -1,7 +1,7 @@
 life archive without readers
 seed 38029153
 operator repair
-shows known failure: fill beside a lost gap
+shows limit: two mishaps
 0 crash: kill
 1 refetch
 5 seal

@@ -127,7 +127,7 @@ TEST(SpanRevision, CommandsThatNeedAllocationsExitWithThree) {
                                {"recover"},
                                {"append", "--dialect", "a"},
                                {"compact"},
-                               {"salvage", "-o", out}}) {
+                               {"salvage", "--world", "newer", "-o", out}}) {
     command.push_back(path);
     EXPECT_EQ(run_tool(command).exit_code, 3) << command.front();
   }

@@ -21,11 +21,9 @@ std::unexpected<Error> became_shorter(const io::File& file) {
               "the file was truncated while it was being copied", file.path());
 }
 
-// Hashes [at, length) of `from`, holes as the zeros they read as, and writes its data to `to`
-// unless that is null.
-Result<void> hash_and_copy(const io::File& from, io::File* to, std::uint64_t at,
-                           std::uint64_t length, base::Sha256Stream& hash,
-                           std::span<std::byte> buffer) {
+// Shows `see` [at, length) of `from`, and writes its data to `to` unless that is null.
+Result<void> show_and_copy(const io::File& from, io::File* to, std::uint64_t at,
+                           std::uint64_t length, const SeeBytes& see, std::span<std::byte> buffer) {
   const auto piece_until = [&](std::uint64_t end) {
     return buffer.first(static_cast<std::size_t>(std::min<std::uint64_t>(end - at, buffer.size())));
   };
@@ -34,7 +32,7 @@ Result<void> hash_and_copy(const io::File& from, io::File* to, std::uint64_t at,
     const std::uint64_t data = std::min(next.value_or(length), length);
     std::ranges::fill(piece_until(data), std::byte{0});
     for (; at < data; at += piece_until(data).size()) {
-      hash.update(piece_until(data));
+      see(piece_until(data));
     }
     VARVE_ASSIGN(const std::uint64_t hole, from.next_hole(at));
     const std::uint64_t end = std::min(hole > at ? hole : length, length);
@@ -44,7 +42,7 @@ Result<void> hash_and_copy(const io::File& from, io::File* to, std::uint64_t at,
       if (got < piece.size()) {
         return became_shorter(from);
       }
-      hash.update(piece);
+      see(piece);
       if (to != nullptr) {
         VARVE_TRY(to->write_at(piece, at));
       }
@@ -121,23 +119,29 @@ Result<CopiedFile> TreeCopy::copy_file(const io::File& source, const CopyMember&
                                        const std::string& to) {
   VARVE_ASSIGN(const auto file, create(to));
   base::Sha256Stream hash;
+  const SeeBytes see = [&](base::ByteSpan bytes) {
+    hash.update(bytes);
+    if (member.watch) {
+      member.watch(bytes);
+    }
+  };
   const std::string_view head = member.head ? std::string_view(*member.head) : "";
   if (!head.empty()) {
-    hash.update(base::as_bytes(head));
+    see(base::as_bytes(head));
     VARVE_TRY(file->write_at(base::as_bytes(head), 0));
   }
   buffer_.resize(k_piece_bytes);
   std::uint64_t at = head.size();
   if (member.blank_begin < member.blank_end) {
-    VARVE_TRY(hash_and_copy(source, file.get(), at, member.blank_begin, hash, buffer_));
+    VARVE_TRY(show_and_copy(source, file.get(), at, member.blank_begin, see, buffer_));
     at = member.blank_end;
     VARVE_TRY(file->truncate(at));
-    VARVE_TRY(hash_and_copy(*file, nullptr, member.blank_begin, at, hash, buffer_));
+    VARVE_TRY(show_and_copy(*file, nullptr, member.blank_begin, at, see, buffer_));
   }
-  VARVE_TRY(hash_and_copy(source, file.get(), at, member.length, hash, buffer_));
+  VARVE_TRY(show_and_copy(source, file.get(), at, member.length, see, buffer_));
   const std::uint64_t length = std::max(member.length, member.padded_length);
   VARVE_TRY(file->truncate(length));
-  VARVE_TRY(hash_and_copy(*file, nullptr, member.length, length, hash, buffer_));
+  VARVE_TRY(show_and_copy(*file, nullptr, member.length, length, see, buffer_));
   VARVE_TRY(file->sync());
   return CopiedFile{to, length, base::to_hex(hash.digest())};
 }
@@ -167,6 +171,9 @@ Result<std::optional<CopiedFile>> TreeCopy::copy(
     const std::string& to) {
   if (member.content) {
     VARVE_TRY(write(to, *member.content));
+    if (member.watch) {
+      member.watch(base::as_bytes(*member.content));
+    }
     return CopiedFile{to, member.content->size(),
                       base::to_hex(base::sha256(base::as_bytes(*member.content)))};
   }
@@ -195,11 +202,16 @@ Result<void> TreeCopy::sync() {
   return {};
 }
 
-Result<std::string> sha256_of_prefix(const io::File& file, std::uint64_t length) {
+Result<void> read_in_order(const io::File& file, std::uint64_t begin, std::uint64_t end,
+                           const SeeBytes& see) {
   std::vector<std::byte> buffer(
-      static_cast<std::size_t>(std::min<std::uint64_t>(length, k_piece_bytes)));
+      static_cast<std::size_t>(std::min<std::uint64_t>(end - begin, k_piece_bytes)));
+  return show_and_copy(file, nullptr, begin, end, see, buffer);
+}
+
+Result<std::string> sha256_of_prefix(const io::File& file, std::uint64_t length) {
   base::Sha256Stream hash;
-  VARVE_TRY(hash_and_copy(file, nullptr, 0, length, hash, buffer));
+  VARVE_TRY(read_in_order(file, 0, length, [&hash](base::ByteSpan bytes) { hash.update(bytes); }));
   return base::to_hex(hash.digest());
 }
 

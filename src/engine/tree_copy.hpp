@@ -11,10 +11,14 @@
 #include <string>
 #include <vector>
 
+#include "base/bytes.hpp"
 #include "engine/files/tree_walk.hpp"
 #include "varve/json.hpp"
 
 namespace varve::model {
+
+// Takes the bytes of a file in order, with zeros for its holes.
+using SeeBytes = std::function<void(base::ByteSpan bytes)>;
 
 // One regular file to copy.
 struct CopyMember {
@@ -44,6 +48,8 @@ struct CopyMember {
   std::uint64_t blank_end = 0;
   // The file ends in a hole of this size after `length`. A backup omits it, and a restore adds it.
   std::uint64_t hole_bytes = 0;
+  // If set: sees the whole copy while it is made.
+  SeeBytes watch = {};
 
   // Sets `open` to return this file, unless it is null.
   void read_from(std::shared_ptr<const io::File> pinned);
@@ -95,6 +101,10 @@ class TreeCopy {
   std::set<std::string> directories_;
   std::vector<std::byte> buffer_;
 };
+
+// Shows `see` the bytes [begin, end) without reading holes. Fails as sha256_of_prefix() does.
+Result<void> read_in_order(const io::File& file, std::uint64_t begin, std::uint64_t end,
+                           const SeeBytes& see);
 
 // The SHA-256 of the first `length` bytes, in hex. ErrorCode::locked, reason "changed", if the file
 // is shorter.

@@ -9,6 +9,7 @@
 #include <set>
 #include <utility>
 
+#include "arena/admin/segment_growth.hpp"
 #include "arena/admin/store_entries.hpp"
 #include "arena/admin/tenants.hpp"
 #include "arena/codec/entries.hpp"
@@ -400,6 +401,7 @@ Result<WriteReport> copy_once(io::FileSystem& files, const std::string& path,
   }
   copy.format = "arena";
   copy.entries = k_entries;
+  copy.growth = &segment_growth();
   copy.source_path = path;
   copy.store_name = model::copy_name(copy.source_directory);
   copy.target = target;

@@ -12,6 +12,17 @@ namespace {
 
 using model::IntentChange;
 
+// Nothing writes to the marker once it exists.
+std::optional<std::int64_t> registration_time_ns(const io::Directory& log,
+                                                 const std::string& name) {
+  const auto directory = log.open_directory(k_consumers_directory);
+  if (!directory) {
+    return std::nullopt;
+  }
+  const auto marker = (*directory)->identity_of(name + ".registered");
+  return marker ? std::optional(marker->modified_ns) : std::nullopt;
+}
+
 std::vector<IntentChange> compare_consumers(const io::Directory& backup,
                                             const io::Directory& store) {
   std::vector<IntentChange> changes;
@@ -43,6 +54,10 @@ std::vector<IntentChange> compare_consumers(const io::Directory& backup,
     const auto older = std::ranges::find(*saved, place.name, &PlaceFile::name);
     if (older != saved->end() && (!place.is_intact || older->saved != place.saved)) {
       changes.push_back({IntentChange::Kind::consumer_repeats, place.name});
+      const auto then = registration_time_ns(backup, place.name);
+      changes.back().is_registered_again = place.saved && older->saved &&
+                                           place.saved->number > older->saved->number && then &&
+                                           registration_time_ns(store, place.name) > then;
     }
   }
   std::ranges::sort(changes, {}, &IntentChange::name);

@@ -14,6 +14,7 @@
 #include "base/text_coding.hpp"
 #include "engine/backup/backed_up_store.hpp"
 #include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/hashing_files.hpp"
 #include "engine/replace/event_journal.hpp"
 #include "engine/replace/legacy_notes.hpp"
 #include "engine/tree_copy.hpp"
@@ -191,7 +192,7 @@ Result<std::optional<Difference>> compare_listed(io::FileSystem& files, const st
     return Difference{listed, Difference::shorter, bytes};
   }
   if (!quick) {
-    VARVE_ASSIGN(const std::string sha256, sha256_of_prefix(**file, listed.bytes));
+    VARVE_ASSIGN(const std::string sha256, sha256_after_reading(**file, listed.bytes));
     if (sha256 != listed.sha256) {
       return Difference{listed, Difference::rewritten, bytes};
     }
@@ -290,6 +291,11 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
   }
   if (out.valid && restart()) {
     read_access(document["access"], out);
+  }
+  if (std::uint64_t earlier = 0;
+      out.valid && restart() &&
+      document["continues"].get_uint64_in_string().get(earlier) == simdjson::SUCCESS) {
+    out.continues = earlier;
   }
   StoreHistory& history = out.history;
   history = {.backup = base::xxh3_64(base::as_bytes(std::string_view(*text))),

@@ -45,6 +45,8 @@ struct Catalogue {
   std::string origin = {};  // see absolute_origin(); likewise
   std::uint64_t created_us = 0;
   StoreHistory history = {};  // that the store had then
+  // The fingerprint of the backup that this one continues (continuation.hpp).
+  std::optional<std::uint64_t> continues = {};
 };
 
 // Reads the catalogue in `directory`; nullopt if there is none of schema varve.backup/1 that names

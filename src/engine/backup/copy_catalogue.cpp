@@ -11,6 +11,7 @@
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
 #include "engine/backup/backup_name.hpp"
+#include "engine/backup/continuation.hpp"
 #include "engine/backup/earlier_backup.hpp"
 #include "engine/files/staging_directory.hpp"
 #include "engine/replace/event_journal.hpp"
@@ -37,6 +38,7 @@ struct CataloguedFile : CopiedFile {
 struct Sharing {
   std::optional<EarlierBackup> earlier;
   Reusable reusable;
+  std::unique_ptr<Continuation> continuation;  // may be null
 };
 
 bool is_nightly(const CopyRequest& request) {
@@ -115,7 +117,8 @@ void add_history(const StoreHistory& history, Json& catalogue) {
 
 std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
                            const std::vector<CataloguedFile>& copied, const Omissions& omissions,
-                           const AccessByPath& access, std::int64_t now_us) {
+                           const AccessByPath& access, const Sharing& sharing,
+                           std::int64_t now_us) {
   Json entries = Json::array();
   std::uint64_t total = 0;
   for (const CataloguedFile& file : copied) {
@@ -159,6 +162,9 @@ std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
   if (const auto history = read_history(request.entries, files, origin);
       history && (is_nightly(request) || !history->events.empty())) {
     add_history(*history, json);
+  }
+  if (const auto earlier = sharing.continuation ? sharing.continuation->result() : std::nullopt) {
+    json.set("continues", std::to_string(*earlier));  // many parsers round a number this large
   }
   std::string text;
   json.write_pretty(text);
@@ -211,6 +217,7 @@ Result<std::optional<CataloguedFile>> add_member(io::FileSystem& files, const Co
                                                  CopyMember& member, const Sharing& sharing,
                                                  io::Directory& root, TreeCopy& tree) {
   const std::string path = target_path_of(request, member);
+  const std::string listed = request.single_file ? std::string() : member.path;
   const auto source = open_member(files, request, member);
   std::optional<io::FileIdentity> before;
   std::optional<EarlierBackup::Shared> shared;
@@ -221,7 +228,6 @@ Result<std::optional<CataloguedFile>> add_member(io::FileSystem& files, const Co
     if (!request.single_file) {
       VARVE_TRY(tree.make_directories(io::split_path(path).parent));
     }
-    const std::string listed = request.single_file ? std::string() : member.path;
     VARVE_ASSIGN(shared, sharing.reusable.paths.contains(listed)
                              ? earlier->reuse(listed, root, path)
                              : earlier->share(request, member, **source, root, path));
@@ -230,6 +236,9 @@ Result<std::optional<CataloguedFile>> add_member(io::FileSystem& files, const Co
   if (shared) {
     out = {shared->file, {}, {}, shared->how, 0, shared->copied_us, shared->before_compaction};
   } else {
+    if (sharing.continuation) {
+      member.watch = sharing.continuation->watch(listed);
+    }
     VARVE_ASSIGN(auto file, tree.copy(source, member, path));
     if (!file) {
       return std::nullopt;
@@ -238,6 +247,9 @@ Result<std::optional<CataloguedFile>> add_member(io::FileSystem& files, const Co
   }
   out.hole_bytes = member.hole_bytes;
   VARVE_ASSIGN(const auto copy, open_file_below(root, path, io::OpenMode::read));
+  if (sharing.continuation) {
+    sharing.continuation->add(listed, out.sha256, *copy);
+  }
   if (request.mark && !member.foreign) {
     VARVE_ASSIGN(out.mark, request.mark(*copy));
   }
@@ -283,7 +295,7 @@ Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& req
   add_access(files, request, access);
   VARVE_TRY(tree.write("SHA256SUMS", checksum_text(copied)));
   VARVE_TRY(tree.write(std::string(k_backup_catalogue_name),
-                       catalogue_text(files, request, copied, omissions, access, now_us)));
+                       catalogue_text(files, request, copied, omissions, access, sharing, now_us)));
   VARVE_TRY(tree.sync());
   VARVE_TRY(root.sync());
   return copied;
@@ -326,6 +338,9 @@ Result<Sharing> open_sharing(io::FileSystem& files, const CopyRequest& request,
     return out;
   }
   VARVE_ASSIGN(out.earlier, EarlierBackup::open(files, since->second, request.format, !checks));
+  if (checks && request.growth != nullptr) {
+    out.continuation = Continuation::open(files, since->second, request.entries, *request.growth);
+  }
   VARVE_ASSIGN(const io::FileIdentity there, files.identity_of(since->second));
   VARVE_ASSIGN(const io::FileIdentity here,
                files.identity_of(io::split_path(request.target).parent));

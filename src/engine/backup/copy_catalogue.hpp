@@ -40,6 +40,7 @@ inline constexpr const char* k_since_option = "since";
 inline constexpr const char* k_reuse_compacted_option = "reuse-compacted";
 
 class EarlierBackup;
+struct Growth;  // continuation.hpp
 
 // The members whose earlier copies have the same live records, and only more superseded ones.
 struct Reusable {
@@ -74,6 +75,8 @@ struct CopyRequest {
   std::function<Result<Reusable>(const EarlierBackup& earlier, const WriteRequest& write)>
       find_reusable = {};
   EntryRules entries = {};  // of the format; they say where repairs keep originals
+  // If set, a backup of a series notes whether it continues the one before it.
+  const Growth* growth = nullptr;
 
   // Adds what a survey of `source_directory` found, foreign files first, before the other members.
   void add(TreeSurvey survey);

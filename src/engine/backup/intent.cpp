@@ -35,6 +35,19 @@ std::vector<IntentChange> intent_changes(const Format& format, io::FileSystem& f
   return saved && old ? rules->compare(**saved, **old) : std::vector<IntentChange>();
 }
 
+std::string lost_consumer_warning(const IntentChange& change, const Changes& since) {
+  const std::string loss =
+      "the log has lost the consumer " + change.name + " since its last backup; ";
+  if (change.kind == IntentChange::Kind::consumer_returns) {
+    return loss + "unless you removed it, start it before the writer drops any records";
+  }
+  if (change.is_registered_again && !since.has_event && !since.has_unrecorded_change) {
+    return loss +
+           "it has registered again, but may have missed records, which that backup may still have";
+  }
+  return {};
+}
+
 Consequence consequence_of_intent(const IntentChange& change) {
   switch (change.kind) {
     case IntentChange::Kind::consumer_kept:

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/replace/store_history.hpp"
 #include "varve/consequence.hpp"
 #include "varve/store.hpp"
 
@@ -30,6 +31,9 @@ struct IntentChange {
   Json now = {};
   Json restored = {};
   bool is_lost = false;  // of a consumer that returns: no removal explains its absence
+  // Of one that repeats: it is further on, but has registered after the backup was made. A copy of
+  // the store looks the same.
+  bool is_registered_again = false;
 };
 
 // A registered consumer whose saved place is missing or corrupt, so that it cannot continue.
@@ -54,6 +58,10 @@ struct IntentRules {
 // The differences between the stores at the two paths, in order of name.
 std::vector<IntentChange> intent_changes(const Format& format, io::FileSystem& files,
                                          const std::string& backup, const std::string& store);
+
+// A sentence for a consumer of the last backup that the log has lost since; empty for any other
+// change. `since` is what has happened to the log's files after that backup.
+std::string lost_consumer_warning(const IntentChange& change, const Changes& since);
 
 Consequence consequence_of_intent(const IntentChange& change);
 

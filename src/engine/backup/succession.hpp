@@ -16,7 +16,7 @@ struct SharedHistory;  // engine/backup/shared_history.hpp
 // From the best answer to the worst.
 enum class Succession : std::uint8_t {
   contained,    // the later copy is known to continue the earlier one
-  rewritten,    // as `undecided`, and the store's own writer has replaced its file
+  rewritten,    // as `undecided`, and the store's own writer or a move has replaced its file
   undecided,    // what the later copy lacks may have been removed on purpose
   renumbered,   // as `undecided`, but only a repair explains the later copy's numbers
   unexplained,  // every record was compared, and the format has no reason why some are gone

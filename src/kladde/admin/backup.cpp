@@ -6,10 +6,12 @@
 
 #include "base/whole_number.hpp"
 #include "engine/backup/catalogue_check.hpp"
+#include "engine/backup/continuation.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/succession.hpp"
 #include "io/range_lock.hpp"
 #include "io/read_meter.hpp"
+#include "kladde/admin/kept_entries.hpp"
 #include "kladde/codec/record_count.hpp"
 #include "kladde/codec/roots.hpp"
 #include "kladde/commands/append.hpp"
@@ -151,7 +153,7 @@ WrittenUpTo listed_up_to(const model::Catalogue& catalogue, std::string_view mar
 
 // How far the history of one copy goes.
 struct CopyHistory {
-  std::unique_ptr<io::File> file;
+  const io::File* file = nullptr;
   std::uint64_t pages = 0;
   Slots slots;
   std::uint64_t epoch = 0;
@@ -161,13 +163,13 @@ struct CopyHistory {
   const Slot& header() const { return slots.slot[epoch % k_slot_count]; }
 };
 
-Result<CopyHistory> read_history(io::FileSystem& files, const std::string& path) {
+Result<CopyHistory> read_history(const io::File& file) {
   CopyHistory out;
-  VARVE_ASSIGN(out.file, files.open_file(path, io::OpenMode::read));
+  out.file = &file;
   VARVE_ASSIGN(const io::FileIdentity identity, out.file->identity());
   VARVE_ASSIGN(out.slots, read_slots(*out.file));
   if (!out.slots.governing) {
-    return fail(ErrorCode::damaged, "no-valid-header", "neither header is valid", path);
+    return fail(ErrorCode::damaged, "no-valid-header", "neither header is valid", file.path());
   }
   out.pages = identity.size_bytes / k_page_bytes;
   out.epoch = out.slots.slot[*out.slots.governing].header.epoch;
@@ -185,8 +187,10 @@ Result<CopyHistory> read_history(io::FileSystem& files, const std::string& path)
 }
 
 // What the headers and pages that `now` has from the epochs of `then` show. `contained` means that
-// `now` descends from the last flush of `then`.
-Result<model::Succession> compare_flushes(const CopyHistory& then, const CopyHistory& now) {
+// `now` descends from the last flush of `then`. If `differs` is set, only those pages are read,
+// since an equal one shows no loss.
+Result<model::Succession> compare_flushes(const CopyHistory& then, const CopyHistory& now,
+                                          const std::vector<bool>* differs) {
   bool descends = false;
   for (unsigned slot = 0; slot < k_slot_count; ++slot) {
     const Slot& old = then.slots.slot[slot];
@@ -202,6 +206,9 @@ Result<model::Succession> compare_flushes(const CopyHistory& then, const CopyHis
   PageReader after(*now.file, now.pages);
   for (std::uint64_t number = k_first_free_page; number < std::min(then.pages, now.pages);
        ++number) {
+    if (differs != nullptr && !(*differs)[number]) {
+      continue;
+    }
     VARVE_ASSIGN(const base::ByteSpan bytes, after.page(number));
     const auto kept = expect_page(bytes, base::u8(bytes[k_kind_offset]), then.epoch);
     if (!kept) {
@@ -218,13 +225,10 @@ Result<model::Succession> compare_flushes(const CopyHistory& then, const CopyHis
   return descends ? model::Succession::contained : model::Succession::undecided;
 }
 
-}  // namespace
-
-Result<model::Succession> compare_copies(const model::CopyPair& pair) {
+Result<model::Succession> compare_histories(const CopyHistory& then, const CopyHistory& now,
+                                            const std::vector<bool>* differs = nullptr) {
   using enum model::Succession;
-  VARVE_ASSIGN(const CopyHistory then, read_history(pair.files, pair.earlier));
-  VARVE_ASSIGN(const CopyHistory now, read_history(pair.files, pair.later));
-  VARVE_ASSIGN(const model::Succession flushes, compare_flushes(then, now));
+  VARVE_ASSIGN(const model::Succession flushes, compare_flushes(then, now, differs));
   const bool is_journal_kept =
       std::ranges::mismatch(then.transactions, now.transactions).in1 == then.transactions.end();
   // The older header and its journal may have all that a lost newer one had.
@@ -237,7 +241,7 @@ Result<model::Succession> compare_copies(const model::CopyPair& pair) {
   }
   if (flushes == lost || now.epoch < then.epoch || (now.epoch == then.epoch && !is_journal_kept) ||
       (now.count.since_epoch == then.count.since_epoch && now.count.records < then.count.records)) {
-    return pair.replaced ? undecided : lost;  // a salvage starts a new history, loss or no loss
+    return lost;
   }
   if (flushes == contained && is_journal_kept &&
       (now.epoch == then.epoch || then.transactions.empty())) {
@@ -245,6 +249,36 @@ Result<model::Succession> compare_copies(const model::CopyPair& pair) {
   }
   // A purge or a migration begins its file, and so its count, after the old file's last epoch.
   return now.count.since_epoch > then.epoch ? rewritten : undecided;
+}
+
+Result<bool> continues_document(const model::ChangedFile& file) {
+  static_assert(model::ChangedFile::k_block_bytes == k_page_bytes);
+  VARVE_ASSIGN(const CopyHistory then, read_history(file.earlier));
+  VARVE_ASSIGN(const CopyHistory now, read_history(file.later));
+  if (then.pages > file.differs.size()) {
+    return false;  // somebody has lengthened it during the copy
+  }
+  VARVE_ASSIGN(const model::Succession found, compare_histories(then, now, &file.differs));
+  return found != model::Succession::lost;
+}
+
+}  // namespace
+
+Result<model::Succession> compare_copies(const model::CopyPair& pair) {
+  using enum model::Succession;
+  VARVE_ASSIGN(const auto earlier, pair.files.open_file(pair.earlier, io::OpenMode::read));
+  VARVE_ASSIGN(const CopyHistory then, read_history(*earlier));
+  VARVE_ASSIGN(const auto later, pair.files.open_file(pair.later, io::OpenMode::read));
+  VARVE_ASSIGN(const CopyHistory now, read_history(*later));
+  VARVE_ASSIGN(const model::Succession found, compare_histories(then, now));
+  if (pair.replaced && found == lost) {
+    return undecided;  // a salvage starts a new history, loss or no loss
+  }
+  if (!pair.replaced || found != undecided || now.epoch < then.epoch) {
+    return found;
+  }
+  VARVE_ASSIGN(const bool was_moved, has_kept_entries(pair));
+  return was_moved ? rewritten : undecided;
 }
 
 Result<void> explain_backup_differences(model::ChangedBackup& backup) {
@@ -269,8 +303,10 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
   VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
   VARVE_ASSIGN(const StoreOptions options, store_options(request));
   VARVE_TRY(refuse_span_revision(*file, options.dialect));
+  static constexpr model::Growth k_by_flushing{continues_document};
   model::CopyRequest copy;
   copy.format = "kladde";
+  copy.growth = &k_by_flushing;
   copy.source_path = path;
   copy.source_directory = split.parent;
   copy.store_name = split.name;

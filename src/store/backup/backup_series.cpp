@@ -6,118 +6,99 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <ranges>
-#include <set>
 
-#include "base/bytes.hpp"
 #include "base/ensure.hpp"
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/hashing_files.hpp"
 #include "engine/backup/intent.hpp"
-#include "engine/backup/shared_history.hpp"
-#include "engine/files/staging_directory.hpp"
 #include "engine/function_sink.hpp"
 #include "engine/replace/event_journal.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/read_meter.hpp"
 #include "model/consequences.hpp"
-#include "model/cursor.hpp"
-#include "model/extra_columns.hpp"
 #include "model/lost_records.hpp"
 #include "store/backup/backup_directory.hpp"
-#include "store/backup/compare_copies.hpp"
-#include "store/backup/prune_plan.hpp"
-#include "store/backup/spared_parts.hpp"
+#include "store/backup/series_pruning.hpp"
 
 namespace varve::store {
 
 namespace {
 
-constexpr std::string_view k_hold_text =
-    "This backup may be the last copy of records that the store has lost.\n"
-    "`varve backup --keep-last` does not remove it while this file exists.\n";
-
-void add_sentence(std::string& text, const std::string& sentence) {
-  text += (text.empty() ? "" : "; ") + sentence;
-}
-
 class SeriesBackup {
  public:
   SeriesBackup(const Format& format, io::FileSystem& files, const std::string& path,
                const BackupSeries& series, const WriteRequest& request)
-      : format_(format),
-        files_(files),
-        path_(path),
-        series_(series),
-        request_(request),
-        environment_(request.environment != nullptr ? *request.environment
-                                                    : io::system_environment()),
+      : run_{format,
+             files,
+             path,
+             series,
+             request,
+             request.environment != nullptr ? *request.environment : io::system_environment()},
         origin_(model::absolute_origin(files, path)),
-        stem_(model::copy_name(origin_)) {}
+        stem_(model::copy_name(origin_)) {
+    if (series.keep_daily && !series.keep_last) {
+      run_.series.keep_last = 1;
+    }
+  }
 
   Result<WriteReport> run() {
-    VARVE_ENSURE(series_.keep_last != 0U);
+    VARVE_ENSURE(run_.series.keep_last != 0U && run_.series.keep_daily != 0U);
+    const std::string& directory = run_.series.directory;
+    const bool dry_run = run_.request.dry_run;
     // A missing parent may be a disk that is not mounted.
-    VARVE_TRY(files_.open_directory(io::split_path(series_.directory).parent));
-    if (request_.dry_run && !files_.identity_of(series_.directory)) {
-      WriteRequest first = request_;
+    VARVE_TRY(run_.files.open_directory(io::split_path(directory).parent));
+    if (dry_run && !run_.files.identity_of(directory)) {
+      WriteRequest first = run_.request;
       first.options.erase(model::k_reuse_compacted_option);  // there is nothing to reuse yet
-      return format_.backup(files_, path_, series_.directory, first);
+      return run_.format.backup(run_.files, run_.path, directory, first);
     }
-    VARVE_ASSIGN(home_, files_.make_directories(series_.directory));
+    VARVE_ASSIGN(run_.home, run_.files.make_directories(directory));
     VARVE_TRY(list());
-    if (!earlier_.empty()) {
-      history_ = model::read_history(format_.descriptor().entries, files_, earlier_.front().origin);
+    if (!run_.earlier.empty()) {
+      run_.history = model::read_history(run_.format.descriptor().entries, run_.files,
+                                         run_.earlier.front().origin);
     }
     const std::string name = fmt::format("{}-{:06}-{}", stem_, last_number_ + 1,
-                                         model::time_in_name(environment_.now_us()));
+                                         model::time_in_name(run_.environment.now_us()));
     const std::string unverified = name + std::string(model::k_unverified_suffix);
     VARVE_ASSIGN(WriteReport report, copy(unverified));
-    if (!request_.dry_run) {
-      VARVE_TRY(verify(unverified));
-      VARVE_TRY(home_->rename_no_replace(unverified, *home_, name));
-      VARVE_TRY(home_->sync());
+    const std::string newest = dry_run ? run_.path : run_.place_of(name);
+    const std::string copied =
+        io::split_path(store_path(run_.files, run_.place_of(unverified))).name;
+    SparedParts parts(run_.format, run_.files, run_.open_options(),
+                      dry_run ? store_path(run_.files, newest) : io::join(newest, copied));
+    if (!dry_run) {
+      VARVE_TRY(verify(unverified, parts));
+      VARVE_TRY(run_.home->rename_no_replace(unverified, *run_.home, name));
+      VARVE_TRY(run_.home->sync());
     }
     model::remove_member(report.detail, "target");
-    report.detail.set("target", place_of(name)).set("verified", !request_.dry_run);
-    VARVE_TRY(prune(request_.dry_run ? path_ : place_of(name), report));
+    report.detail.set("target", run_.place_of(name)).set("verified", !dry_run);
+    VARVE_TRY(prune(newest, parts, report));
     return report;
   }
 
  private:
-  // What the plan needs to know about the backups in `earlier_`, and the first error of each.
-  struct Survey {
-    std::vector<BackupFacts> facts;
-    std::vector<std::string> errors;
-  };
-
-  std::string place_of(const std::string& name) const { return io::join(series_.directory, name); }
-  OpenOptions open_options() const {
-    return {request_.threads, request_.max_memory_bytes, request_.options};
-  }
-  Result<std::unique_ptr<StoreView>> view_of(const std::string& place) const {
-    return open_view(format_, files_, store_path(files_, place), open_options());
-  }
-
   // The path may name the log's directory inside the store that is copied.
   bool names_log() const {
-    return model::kind_of(format_.descriptor().entries, io::split_path(origin_).name) ==
+    return model::kind_of(run_.format.descriptor().entries, io::split_path(origin_).name) ==
            model::EntryKind::log;
   }
 
   Result<void> list() {
-    VARVE_ASSIGN(auto entries, list_series(files_, series_.directory));
+    VARVE_ASSIGN(auto entries, list_series(run_.files, run_.series.directory));
     std::erase_if(entries, [&](const SeriesEntry& entry) { return entry.stem != stem_; });
     last_number_ = entries.empty() ? 0 : entries.front().number;
     for (SeriesEntry& entry : entries) {
-      if (entry.format != format_.name()) {
+      if (entry.format != run_.format.name()) {
         continue;
       }
       if (entry.origin == origin_ ||
           (entry.origin == io::split_path(origin_).parent && names_log())) {
-        earlier_.push_back(std::move(entry));
-      } else if (!files_.identity_of(entry.origin) ||
-                 model::absolute_origin(files_, entry.origin) == origin_) {
+        run_.earlier.push_back(std::move(entry));
+      } else if (!run_.files.identity_of(entry.origin) ||
+                 model::absolute_origin(run_.files, entry.origin) == origin_) {
         former_origin_ = entry.origin;
       }
     }
@@ -125,323 +106,110 @@ class SeriesBackup {
   }
 
   Result<WriteReport> copy(const std::string& name) const {
-    WriteRequest copying = request_;
-    if (!earlier_.empty()) {
-      copying.options[model::k_since_option] = place_of(earlier_.front().name);
+    WriteRequest copying = run_.request;
+    if (!run_.earlier.empty()) {
+      copying.options[model::k_since_option] = run_.place_of(run_.earlier.front().name);
     }
-    io::read_meter().expect_passes(2);  // the copy's records, and its hashes
-    auto report = format_.backup(files_, path_, place_of(name), copying);
-    if (!report && io::is_out_of_space(report.error()) && series_.keep_last) {
-      // The newest verified backup stays, since there is no new one to take its place.
-      const std::uint64_t keep = std::max<std::uint64_t>(*series_.keep_last, 2);
-      const auto plan = plan_pruning(survey(path_, keep).facts, keep);
-      std::vector<std::string> spare;
-      for (std::size_t i = 0; i < plan.size(); ++i) {
-        if (plan[i] == BackupFate::remove) {
-          spare.push_back(place_of(earlier_[i].name));
-        }
-      }
+    io::read_meter().expect_passes(1);  // the verification of the copy
+    auto report = run_.format.backup(run_.files, run_.path, run_.place_of(name), copying);
+    if (!report && io::is_out_of_space(report.error()) && run_.series.keep_last) {
       report.error().message += "; no backup is removed before a new one verifies";
-      if (!spare.empty()) {
+      if (const std::vector<std::string> spare = spare_backups(run_); !spare.empty()) {
         report.error().message += fmt::format(", but you can delete {}", fmt::join(spare, ", "));
       }
     }
     return report;
   }
 
-  Result<void> verify(const std::string& name) const {
-    VARVE_ASSIGN(const auto view, view_of(place_of(name)));
+  Result<void> verify(const std::string& name, SparedParts& parts) const {
+    const std::string place = run_.place_of(name);
+    // A queue's jobs, a document's value and the places of a log's consumers take a further pass.
+    const bool is_read_again = !run_.format.descriptor().repair.lists_gaps;
+    model::HashingFiles hashing(run_.files.anchored(),
+                                is_read_again ? run_.request.max_memory_bytes / 4 : 0);
+    VARVE_ASSIGN(const auto view, open_view(run_.format, hashing, store_path(run_.files, place),
+                                            run_.open_options()));
     VerifyRequest whole;
-    whole.threads = request_.threads;
+    whole.threads = run_.request.threads;
     FindingList findings;
-    VARVE_ASSIGN(const VerifyReport report, view->verify(whole, findings));
+    model::FindingTap tap(&findings, [&parts](const Finding& one) { parts.see_finding(one); });
+    VARVE_ASSIGN(const VerifyReport report, view->verify(whole, tap));
     if (is_good_backup(report.verdict, findings)) {
+      parts.end_verification();
       return {};
     }
-    VARVE_TRY(home_->sync());  // or a crash could leave it under its staging name too
-    std::string message =
-        "the new backup does not verify, so no earlier one was removed; run `varve verify` on it "
-        "and on the store";
-    if (const auto run =
-            std::ranges::find(earlier_, true, &SeriesEntry::verified) - earlier_.begin();
-        run > 0) {
+    VARVE_TRY(run_.home->sync());  // or a crash could leave it under its staging name too
+    return fail(report.verdict == Verdict::unknown ? ErrorCode::unsupported : ErrorCode::damaged,
+                "backup-unverified", give_up(place), place);
+  }
+
+  // Returns the message for a backup that does not verify.
+  std::string give_up(const std::string& place) const {
+    const bool thins = run_.series.keep_daily.has_value();
+    std::string message = fmt::format(
+        "the new backup does not verify, so no {} one was removed; run `varve verify` on it and "
+        "on the store",
+        thins ? "verified" : "earlier");
+    if (thins) {
+      if (const auto thinned = thin_unverified(run_, place); !thinned) {
+        message += "; an unverified backup could not be removed (" + thinned.error().text() + ')';
+      }
+    } else if (const auto count = std::ranges::find(run_.earlier, true, &SeriesEntry::verified) -
+                                  run_.earlier.begin();
+               count > 0) {
       message += fmt::format(
           "; {} unverified backups have piled up, and --keep-last removes none of them until the "
           "store is repaired",
-          run + 1);
+          count + 1);
     }
-    return fail(report.verdict == Verdict::unknown ? ErrorCode::unsupported : ErrorCode::damaged,
-                "backup-unverified", std::move(message), place_of(name));
-  }
-
-  Result<BackupFacts::Use> use_of(const std::string& name) const {
-    using enum BackupFacts::Use;
-    const auto catalogue = model::read_catalogue(files_, place_of(name));
-    if (!catalogue) {
-      return fail(ErrorCode::damaged, "catalogue-invalid", "its catalogue cannot be read");
-    }
-    VARVE_ASSIGN(const auto top, home_->open_directory(name));
-    VARVE_ASSIGN(const auto entries, top->list());
-    if (std::ranges::any_of(entries, [&](const io::DirectoryEntry& entry) {
-          return entry.name != catalogue->store && entry.name != model::k_backup_catalogue_name &&
-                 entry.name != "SHA256SUMS" && entry.name != k_hold_name;
-        })) {
-      return has_other_files;
-    }
-    const std::string copy = io::join(place_of(name), catalogue->store);
-    if (const std::string id = store_id_of(format_, files_, copy);
-        !id.empty() && id != store_id_of(format_, files_, path_)) {
-      return of_another_store;
-    }
-    VARVE_ASSIGN(const auto differences,
-                 model::check_catalogue(files_, copy, *catalogue, false,
-                                        format_.descriptor().explain_backup_differences));
-    return std::ranges::count(differences, Severity::note, &Finding::severity) != 0 ? written_to
-                                                                                    : unused;
-  }
-
-  Result<model::StoreHistory> recorded_history(const std::string& place) const {
-    auto catalogue = model::read_catalogue(files_, place);
-    if (!catalogue || !catalogue->valid) {
-      return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
-    }
-    return std::move(catalogue->history);
-  }
-
-  bool is_abandoned(const std::string& place) const {
-    using Event = model::StoreEvent;
-    if (!history_ ||
-        std::ranges::count(history_->events, Event::Kind::rollback, &Event::kind) == 0) {
-      return false;
-    }
-    const auto then = recorded_history(place);
-    return then && model::changes_between(*then, *history_).is_abandoned;
-  }
-
-  // Whether damage to a backup hides the numbers of records, which a comparison then counts
-  // wrongly.
-  bool hides_numbers(const std::string& name) const {
-    const auto view = view_of(place_of(name));
-    if (!view) {
-      return false;
-    }
-    const model::CursorMaker maker(format_, (*view)->schema(Face::log));
-    if (maker.has_sequence() || maker.counts_rows()) {
-      return false;
-    }
-    ScanRequest request;
-    request.threads = request_.threads;
-    request.max_memory_bytes = request_.max_memory_bytes;
-    model::FunctionSink sink([](const Batch&) { return true; });
-    FindingList ignored(0);
-    const auto all = (*view)->scan(request, sink, ignored);
-    request.predicate.terms = {{std::string(model::k_number_column), "0.."}};
-    const auto numbered = (*view)->scan(request, sink, ignored);
-    return all &&
-           (numbered ? numbered->rows < all->rows : model::is_caused_by_damage(numbered.error()));
-  }
-
-  // Compares `earlier_[index]` with the copy or store at `later`, which has the history `now`.
-  Result<void> compare(std::size_t index, const std::string& later,
-                       const Result<model::StoreHistory>& now, bool is_due,
-                       BackupFacts& facts) const {
-    VARVE_TRY(now);
-    VARVE_ASSIGN(const auto then, recorded_history(place_of(earlier_[index].name)));
-    const model::Changes since = model::changes_between(then, *now);
-    facts.recreated = since.has_unrecorded_change;
-    // Damage that has ended without an event was cut off in place, or by another program.
-    facts.repaired = since.has_lossy_event || (facts.verified && index > 0 &&
-                                               !earlier_[index - 1].verified && !since.has_event);
-    const bool replaced =
-        facts.recreated || facts.repaired || facts.held || since.has_lossless_salvage;
-    auto found = compare_copies(format_, files_, store_path(files_, place_of(earlier_[index].name)),
-                                store_path(files_, later), open_options(), {replaced, is_due});
-    // If it is a copy of the very damage that the repair has undone, it has nothing of its own.
-    if (!facts.verified && since.has_lossless_salvage) {
-      const bool is_incomparable =
-          found ? *found == model::Succession::lost && hides_numbers(earlier_[index].name)
-                : model::is_caused_by_damage(found.error());
-      if (is_incomparable) {
-        found = model::Succession::undecided;
-      }
-    }
-    VARVE_ASSIGN(facts.succession, std::move(found));
-    // No writer can have made the later file from this one if it existed at that time.
-    if (facts.succession == model::Succession::rewritten &&
-        earlier_[index].seen.coexisted_with({now->birth, UINT64_MAX})) {
-      facts.succession = model::Succession::undecided;
-    }
-    return {};
-  }
-
-  // `newest` is the new backup, or the store if there is none. Each backup is compared with the
-  // next verified one when that is new, and again before its removal.
-  Survey survey(const std::string& newest, std::optional<std::uint64_t> keep_last) const {
-    Survey out{{}, std::vector<std::string>(earlier_.size())};
-    for (const SeriesEntry& entry : earlier_) {
-      out.facts.push_back({.verified = entry.verified, .held = entry.held});
-    }
-    const std::size_t due = first_due(out.facts, keep_last);
-    // Of the earlier ones that are newer than the one at hand.
-    std::vector<std::string> verified;
-    std::set<std::string> abandoned;
-    for (std::size_t i = 0; i < earlier_.size(); ++i) {
-      BackupFacts& facts = out.facts[i];
-      if (std::string place = place_of(earlier_[i].name); is_abandoned(place)) {
-        abandoned.insert(std::move(place));
-      } else {
-        // A backup of an abandoned history cannot show what the store has lost since.
-        std::erase_if(verified, [&](const std::string& next) { return abandoned.contains(next); });
-      }
-      const auto check = [&]() -> Result<void> {
-        if (i >= due) {
-          VARVE_ASSIGN(facts.use, use_of(earlier_[i].name));
-        } else if (!facts.held && !verified.empty()) {
-          return {};
-        }
-        // A backup that has rotted since its verification cannot answer for the one before it.
-        for (const std::string& next : verified | std::views::reverse) {
-          if (!facts.held && compare(i, next, recorded_history(next), i >= due, facts)) {
-            return {};
-          }
-        }
-        return compare(i, newest, history_, i >= due, facts);
-      };
-      if (const auto checked = check(); !checked) {
-        out.errors[i] = checked.error().text();
-      }
-      if (facts.verified) {
-        verified.push_back(place_of(earlier_[i].name));
-      }
-    }
-    SparedParts parts(format_, files_, open_options(), store_path(files_, newest));
-    for (std::size_t i = 0; i < earlier_.size(); ++i) {
-      const std::string copy = store_path(files_, place_of(earlier_[i].name));
-      if (const auto found = parts.add_older(copy, out.facts[i]); !found) {
-        out.facts[i].use = BackupFacts::Use::unknown;
-        out.errors[i] = found.error().text();
-      }
-    }
-    return out;
-  }
-
-  Result<void> set_hold(const std::string& name, bool held) {
-    VARVE_ASSIGN(const auto top, home_->open_directory(name));
-    if (held) {
-      VARVE_ASSIGN(const auto file, top->open_file(k_hold_name, io::OpenMode::create));
-      VARVE_TRY(file->write_at(base::as_bytes(k_hold_text), 0));
-      VARVE_TRY(file->sync());
-    } else {
-      VARVE_TRY(top->remove_file(k_hold_name));
-    }
-    return top->sync();
-  }
-
-  Result<void> remove(const std::string& name) {
-    VARVE_ASSIGN(const auto staging,
-                 model::StagingDirectory::create(files_, environment_, place_of(name)));
-    VARVE_TRY(home_->rename(name, staging->directory(), model::k_staged_backup));
-    VARVE_TRY(staging->directory().sync());
-    return home_->sync();
-  }
-
-  // Empty if nothing needs saying.
-  static std::string why_kept(BackupFate fate, const BackupFacts& facts, const std::string& error) {
-    // A damaged backup may number its records wrongly, so it proves no loss.
-    switch (fate == BackupFate::last_copy && !facts.verified ? BackupFate::before_replacement
-                                                             : fate) {
-      case BackupFate::in_use:
-        return facts.use == BackupFacts::Use::has_other_files ? "files were added to it"
-               : facts.use == BackupFacts::Use::written_to    ? "it was written to"
-                                                              : "it is of another store";
-      case BackupFate::unchecked:
-        return "it could not be checked (" + error + ")";
-      case BackupFate::last_intact:
-        return "it has the last intact " + facts.intact_part +
-               (facts.part_is_missing
-                    ? ", which the store has lost; `varve repair --backups` puts that back, or "
-                      "delete this backup"
-                    : "; see `varve verify`");
-      case BackupFate::last_copy:
-        return "it has records that the store has lost since; rename it to keep it for good, or "
-               "delete it";
-      case BackupFate::before_replacement:
-        return "it may have records that the store has lost, because the store was damaged, "
-               "repaired or replaced since; rename it to keep it for good, or delete it";
-      default:
-        return {};
-    }
+    return message;
   }
 
   // From now on, a repair compares the store with a backup that lacks them too.
-  std::string lost_consumers_warning() const {
-    const auto previous = std::ranges::find(earlier_, true, &SeriesEntry::verified);
-    if (previous == earlier_.end()) {
+  std::vector<std::string> lost_consumers() const {
+    const auto previous = std::ranges::find(run_.earlier, true, &SeriesEntry::verified);
+    if (previous == run_.earlier.end()) {
       return {};
     }
-    std::string warning;
-    const std::string copy = store_path(files_, place_of(previous->name));
-    for (const model::IntentChange& change : model::intent_changes(format_, files_, copy, path_)) {
-      if (change.is_lost) {
-        add_sentence(warning, "the log has lost the consumer " + change.name +
-                                  ", so start it before the writer drops any records");
+    const std::string place = run_.place_of(previous->name);
+    const auto then = model::read_catalogue(run_.files, place);
+    if (!then) {
+      return {};
+    }
+    const std::string copy = io::join(place, then->store);
+    const model::Changes since = run_.history ? model::changes_between(then->history, *run_.history)
+                                              : model::Changes{.has_unrecorded_change = true};
+    std::vector<std::string> warnings;
+    for (const auto& change : model::intent_changes(run_.format, run_.files, copy, run_.path)) {
+      if (std::string warning = model::lost_consumer_warning(change, since); !warning.empty()) {
+        warnings.push_back(std::move(warning));
       }
     }
-    return warning;
+    return warnings;
   }
 
-  Result<void> prune(const std::string& newest, WriteReport& report) {
-    const Survey found = survey(newest, series_.keep_last);
-    const std::vector<BackupFate> plan = plan_pruning(found.facts, series_.keep_last);
-    std::string warning = lost_consumers_warning();
-    bool may_remove = true;
-    // Every hold is durable before a backup goes that was the evidence for it.
-    for (std::size_t i = 0; i < plan.size(); ++i) {
-      const std::string& name = earlier_[i].name;
-      if (const bool held = is_held(plan[i], found.facts[i]);
-          held != earlier_[i].held && !request_.dry_run) {
-        if (const auto marked = set_hold(name, held); !marked && std::exchange(may_remove, false)) {
-          add_sentence(warning, "no backup was removed, because " + name + " cannot be marked (" +
-                                    marked.error().text() + ")");
-        }
-      }
-      if (const std::string why = why_kept(plan[i], found.facts[i], found.errors[i]);
-          !why.empty()) {
-        add_sentence(warning, name + " is kept: " + why);
-      }
+  Result<void> prune(const std::string& newest, SparedParts& parts, WriteReport& report) const {
+    std::vector<std::string> warnings = lost_consumers();
+    VARVE_ASSIGN(const Pruned pruned, prune_series(run_, newest, parts));
+    warnings.insert(warnings.end(), pruned.warnings.begin(), pruned.warnings.end());
+    for (const std::string& place : pruned.removed) {
+      report.actions.push_back({place, "remove", 0, 0});
     }
-    // Oldest first, so that after a crash each backup that is left still has its successor.
-    for (std::size_t i = plan.size(); i-- > 0;) {
-      if (plan[i] == BackupFate::remove && may_remove) {
-        if (!request_.dry_run) {
-          VARVE_TRY(remove(earlier_[i].name));
-        }
-        report.actions.push_back({place_of(earlier_[i].name), "remove", 0, 0});
-      }
+    if (run_.series.keep_last && !former_origin_.empty()) {
+      warnings.push_back("the backups that were made from " + former_origin_ +
+                         " are never removed, because the store has another path now");
     }
-    if (series_.keep_last && !former_origin_.empty()) {
-      add_sentence(warning, "the backups that were made from " + former_origin_ +
-                                " are never removed, because the store has another path now");
-    }
-    if (!warning.empty()) {
-      report.detail.set("warning", warning);
+    if (!warnings.empty()) {
+      report.detail.set("warning", fmt::format("{}", fmt::join(warnings, "; ")));
     }
     return {};
   }
 
-  const Format& format_;
-  io::FileSystem& files_;
-  const std::string& path_;
-  const BackupSeries& series_;
-  const WriteRequest& request_;
-  io::Environment& environment_;
+  SeriesRun run_;
   std::string origin_;
   std::string stem_;
-  std::unique_ptr<io::Directory> home_;
-  std::vector<SeriesEntry> earlier_;  // newest first
   std::uint64_t last_number_ = 0;
-  Result<model::StoreHistory> history_;  // of the store
-  std::string former_origin_;            // of backups of this name whose store is no longer there
+  std::string former_origin_;  // of backups of this name whose store is no longer there
 };
 
 }  // namespace
@@ -464,10 +232,24 @@ Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::s
     }
     const auto hold = files.identity_of(io::join(place, k_hold_name));
     entry.held = hold || hold.error().system_errno != ENOENT;
+    entry.is_accepted = files.identity_of(io::join(place, k_accepted_name)).has_value();
     out.push_back(std::move(entry));
   }
   std::ranges::sort(out, std::greater(), &SeriesEntry::number);
   return out;
+}
+
+bool has_unaccepted_loss(io::FileSystem& files, const SeriesEntry& older,
+                         const std::string& later) {
+  if (!older.held || older.is_accepted) {
+    return false;
+  }
+  const auto then =
+      model::read_catalogue(files, io::join(io::split_path(later).parent, older.name));
+  const auto now = model::read_catalogue(files, later);
+  return !then || !now ||
+         model::changes_between(then->history, now->history).cause !=
+             model::Changes::Cause::accepted;
 }
 
 bool is_good_backup(Verdict verdict, const FindingList& findings) {

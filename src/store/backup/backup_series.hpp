@@ -4,9 +4,10 @@
 // 1. Find this store's backups there: STORE-NUMBER-TIME, made from the same path. The number orders
 //    them, whatever the clock did.
 // 2. Make the next as NAME.unverified, sharing the files of the last that are still intact.
-// 3. Verify it, and rename it to NAME. If it is damaged, stop.
-// 4. Compare the earlier ones with their successors (compare_copies.hpp), and make a plan
-//    (prune_plan.hpp). Put a note into each that may be the last copy of a lost record.
+// 3. Verify it, and rename it to NAME. If it is damaged, thin the unverified ones, and stop.
+// 4. Compare the earlier ones with their successors, by their catalogues (continuation.hpp) or else
+//    their records (compare_copies.hpp). Make a plan (prune_plan.hpp), and put a note into each
+//    that may be the last copy of a lost record.
 // 5. Remove those that the plan allows. Each first moves into a staging directory, so that no crash
 //    leaves half a backup under its name.
 #pragma once
@@ -20,8 +21,10 @@
 
 namespace varve::store {
 
-// The note of step 4. Later backups may no longer show the loss, so it has to be remembered.
+// The notes of step 4. Later backups may no longer show what they say, so it has to be remembered.
 inline constexpr std::string_view k_hold_name = "varve-keep";
+inline constexpr std::string_view k_accepted_name = "varve-accepted";  // the loss of a held one
+inline constexpr std::string_view k_checked_name = "varve-checked";    // only its age keeps it
 
 struct SeriesEntry {
   std::string name;
@@ -32,22 +35,28 @@ struct SeriesEntry {
   std::string format = {};  // both empty if the catalogue cannot be read
   std::string origin = {};
   SeenFiles seen = {};
+  bool is_accepted = false;
 };
 
 // The backups of all stores in `directory`, with the highest number first.
 Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::string& directory);
+
+// Whether `older` is kept for a loss that nobody had accepted or made good when the backup at
+// `later`, in the same directory, was made.
+bool has_unaccepted_loss(io::FileSystem& files, const SeriesEntry& older, const std::string& later);
 
 // Whether a backup with this result of `verify` counts as verified. A torn end is what a crash
 // leaves of a store, and no fault of its backup, unless durable records are known to be missing.
 bool is_good_backup(Verdict verdict, const FindingList& findings);
 
 struct BackupSeries {
-  std::string directory;                   // created if its parent exists
-  std::optional<std::uint64_t> keep_last;  // at least 1; unset: all
+  std::string directory;                         // created if its parent exists
+  std::optional<std::uint64_t> keep_last;        // at least 1; unset: all, or 1 with the next
+  std::optional<std::uint64_t> keep_daily = {};  // at least 1; see mark_daily()
 };
 
 // Errors: those of Format::backup(), and ErrorCode::damaged or unsupported if the new backup does
-// not verify. It is then kept, and nothing is removed.
+// not verify. It is then kept, and no verified one is removed.
 Result<WriteReport> backup_into(const Format& format, io::FileSystem& files,
                                 const std::string& path, const BackupSeries& series,
                                 const WriteRequest& request);

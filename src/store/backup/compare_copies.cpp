@@ -23,6 +23,15 @@ bool lists(const std::vector<model::LogGap>& gaps, const model::Gap& gap) {
   return std::ranges::count(gaps, gap.id(), &model::Gap::id) != 0;
 }
 
+// Where the records of a gap are in an earlier copy, up to the number `last`. A recorder lists what
+// it could not fetch again, but under its source's numbers.
+model::Gap range_of(const model::LogGap& gap, std::uint64_t last) {
+  return gap.origin == model::GapOrigin::source
+             ? model::Gap{0, last, std::min(gap.since_us.value_or(INT64_MAX), INT64_MAX - 1) + 1,
+                          gap.until_us}
+             : model::Gap{gap.first, std::min(gap.last.value_or(last), last)};
+}
+
 class CopyComparison {
  public:
   CopyComparison(const Format& format, model::CopyPair pair, StoreView& before, StoreView& after,
@@ -58,7 +67,78 @@ class CopyComparison {
     return was_cut ? std::max(found, Succession::undecided) : found;
   }
 
+  Result<bool> lacks_only_closed_gaps() {
+    VARVE_ASSIGN(const auto excused, records_in_closed_gaps());
+    if (excused.empty()) {
+      return false;
+    }
+    VARVE_ASSIGN(auto shared,
+                 model::shared_history(format_, before_, after_,
+                                       {.threads = pair_.options.threads,
+                                        .max_memory_bytes = pair_.options.max_memory_bytes}));
+    if (!shared || shared->later_is_damaged || shared->lacking.size() != shared->lacking_count) {
+      return false;
+    }
+    const auto is_excused = [&excused](std::uint64_t number) {
+      return std::ranges::binary_search(excused, number);
+    };
+    // The rows that follow a lost end may have taken its numbers.
+    if (shared->parted_at) {
+      VARVE_ASSIGN(const auto rest, numbers_in({shared->parted_at, {}, {}, {}, {}}));
+      if (!std::ranges::all_of(rest, is_excused)) {
+        return false;
+      }
+    }
+    shared->lacking_count -= std::erase_if(shared->lacking, is_excused);
+    if (shared->removed_to && is_excused(*shared->removed_to)) {
+      shared->removed_to.reset();
+    }
+    if (shared->lacking.empty() && !shared->removed_to) {
+      return true;
+    }
+    VARVE_ASSIGN(const Succession rest, by_format(&*shared));
+    return rest == Succession::contained;
+  }
+
  private:
+  // The sorted numbers of the earlier copy's records in the gaps that were closed after it.
+  Result<std::vector<std::uint64_t>> records_in_closed_gaps() const {
+    VARVE_ASSIGN(auto known, model::list_gaps(before_));
+    std::erase_if(known,
+                  [](const model::Gap& gap) { return gap.state == model::Gap::State::open; });
+    VARVE_ASSIGN(const auto gaps, model::list_gaps(after_));
+    std::vector<std::uint64_t> numbers;
+    for (const model::LogGap& gap : gaps) {
+      if (gap.state != model::Gap::State::open && !lists(known, gap)) {
+        const model::Gap range = range_of(gap, UINT64_MAX);
+        VARVE_ASSIGN(const auto more,
+                     numbers_in({range.first, range.last, range.since_us, range.until_us, {}}));
+        numbers.insert(numbers.end(), more.begin(), more.end());
+      }
+    }
+    std::ranges::sort(numbers);
+    return numbers;
+  }
+
+  // Of the earlier copy, whose records must have sequence numbers.
+  Result<std::vector<std::uint64_t>> numbers_in(const Predicate& records) const {
+    ScanRequest request;
+    request.predicate = records;
+    request.threads = pair_.options.threads;
+    request.max_memory_bytes = pair_.options.max_memory_bytes;
+    const model::CursorMaker maker(format_, before_.schema(Face::log));
+    std::vector<std::uint64_t> numbers;
+    model::FunctionSink sink([&](const Batch& batch) {
+      for (std::size_t row = 0; row < batch.rows; ++row) {
+        numbers.push_back(maker.number(batch, row, 0, pair_.then));
+      }
+      return true;
+    });
+    FindingList findings(0);
+    VARVE_TRY(before_.scan(request, sink, findings));
+    return numbers;
+  }
+
   Result<Succession> by_format(const model::SharedHistory* shared = nullptr) const {
     const auto compare = format_.descriptor().compare_copies;
     model::CopyPair pair = pair_;
@@ -174,12 +254,7 @@ class CopyComparison {
     VARVE_ASSIGN(const auto known, model::list_gaps(before_));
     VARVE_ASSIGN(const auto gaps, model::list_gaps(after_));
     for (const model::LogGap& gap : gaps) {
-      // A recorder lists what it could not fetch again, but under its source's numbers.
-      const model::Gap range =
-          gap.origin == model::GapOrigin::source
-              ? model::Gap{0, last, std::min(gap.since_us.value_or(INT64_MAX), INT64_MAX - 1) + 1,
-                           gap.until_us}
-              : model::Gap{gap.first, std::min(gap.last.value_or(last), last)};
+      const model::Gap range = range_of(gap, last);
       // A gap stays listed after its records have returned, so they may have been lost again.
       const bool is_known = lists(known, gap);
       const bool may_show_loss = range.first <= last &&
@@ -297,6 +372,18 @@ Result<Succession> compare_copies(const Format& format, io::FileSystem& files,
     worst = std::max(worst, one);
   }
   return worst;
+}
+
+Result<bool> lacks_only_closed_gaps(const Format& format, io::FileSystem& files,
+                                    const std::string& earlier, const std::string& later,
+                                    const OpenOptions& options) {
+  if (!format.descriptor().repair.lists_gaps) {
+    return false;
+  }
+  VARVE_ASSIGN(const auto before, format.open(files, earlier, options));
+  VARVE_ASSIGN(const auto after, format.open(files, later, options));
+  return CopyComparison(format, {files, options, earlier, later, {}, {}}, *before, *after, false)
+      .lacks_only_closed_gaps();
 }
 
 }  // namespace varve::store

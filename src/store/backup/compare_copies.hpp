@@ -29,4 +29,9 @@ Result<model::Succession> compare_copies(const Format& format, io::FileSystem& f
                                          const std::string& earlier, const std::string& later,
                                          const OpenOptions& options, CopyOccasion occasion);
 
+// Whether all that `later` has lost of `earlier` lies in gaps that were fetched again or accepted.
+Result<bool> lacks_only_closed_gaps(const Format& format, io::FileSystem& files,
+                                    const std::string& earlier, const std::string& later,
+                                    const OpenOptions& options);
+
 }  // namespace varve::store

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/backup/prune_plan.hpp"
 
+#include <algorithm>
+#include <set>
+
 namespace varve::store {
 
 namespace {
@@ -27,7 +30,10 @@ BackupFate fate_of(const BackupFacts& facts, bool is_due) {
   if (!facts.intact_part.empty()) {
     return BackupFate::last_intact;
   }
-  return is_due ? BackupFate::remove : BackupFate::recent;
+  if (!is_due) {
+    return BackupFate::recent;
+  }
+  return facts.is_daily ? BackupFate::daily : BackupFate::remove;
 }
 
 }  // namespace
@@ -41,6 +47,17 @@ std::size_t first_due(std::span<const BackupFacts> backups,
   return at;
 }
 
+void mark_daily(std::span<BackupFacts> backups, std::uint64_t days,
+                std::optional<std::int64_t> today) {
+  std::set<std::int64_t> seen;
+  if (today) {
+    seen.insert(*today);
+  }
+  for (BackupFacts& facts : backups) {
+    facts.is_daily = facts.verified && seen.size() < days && seen.insert(facts.day).second;
+  }
+}
+
 std::vector<BackupFate> plan_pruning(std::span<const BackupFacts> backups,
                                      std::optional<std::uint64_t> keep_last) {
   const std::size_t due = first_due(backups, keep_last);
@@ -49,6 +66,32 @@ std::vector<BackupFate> plan_pruning(std::span<const BackupFacts> backups,
     plan.push_back(fate_of(facts, plan.size() >= due));
   }
   return plan;
+}
+
+bool is_superseded(BackupFacts facts) {
+  if (facts.use == BackupFacts::Use::of_another_store) {
+    facts.use = BackupFacts::Use::unused;
+  }
+  const BackupFate fate = fate_of(facts, true);
+  return fate == BackupFate::remove || fate == BackupFate::daily;
+}
+
+std::vector<std::size_t> surplus_unverified(std::span<const BackupFacts> backups,
+                                            std::int64_t today) {
+  constexpr std::size_t k_newest_kept = 3;  // with the new one
+  const auto is_replaced = [](const BackupFacts& one) { return one.recreated || one.repaired; };
+  std::set<std::int64_t> seen = {today};
+  std::vector<std::size_t> surplus;
+  for (std::size_t i = 0; i < backups.size() && !backups[i].verified; ++i) {
+    const bool is_last_of_day = seen.insert(backups[i].day).second;
+    const bool is_first =
+        i + 1 == backups.size() || backups[i + 1].verified || is_replaced(backups[i + 1]);
+    if (i + 1 >= k_newest_kept && !is_last_of_day && !is_first && !is_replaced(backups[i]) &&
+        !backups[i].held) {
+      surplus.push_back(i);
+    }
+  }
+  return surplus;
 }
 
 }  // namespace varve::store

@@ -30,11 +30,15 @@ struct BackupFacts {
   // A part of the store that it is the last to have intact, such as a consumer's place.
   std::string intact_part = {};
   bool part_is_missing = false;  // from the store, which `verify` cannot show
+
+  std::int64_t day = 0;   // on which it was made, in UTC
+  bool is_daily = false;  // see mark_daily()
 };
 
 enum class BackupFate : std::uint8_t {
   recent,              // one of the newest, and nothing is wrong
   remove,              // due, and later backups have all that was not removed on purpose
+  daily,               // as `remove`, but it is the last of its day
   in_use,              // due, but see BackupFacts::use
   unchecked,           // a check has failed, or was not made
   last_intact,         // see BackupFacts::intact_part
@@ -55,7 +59,21 @@ constexpr bool is_held(BackupFate fate, const BackupFacts& facts) {
 // one counts towards `keep_last`.
 std::size_t first_due(std::span<const BackupFacts> backups, std::optional<std::uint64_t> keep_last);
 
+// Marks the last verified backup of each of the newest `days` days that have one. `today` is the
+// day of the new backup, if there is one, which is then the last of that day.
+void mark_daily(std::span<BackupFacts> backups, std::uint64_t days,
+                std::optional<std::int64_t> today);
+
 std::vector<BackupFate> plan_pruning(std::span<const BackupFacts> backups,
                                      std::optional<std::uint64_t> keep_last);
+
+// Whether the checks before a removal show that later backups have all that this one is needed for.
+bool is_superseded(BackupFacts facts);
+
+// While a store is damaged, each of its backups repeats that damage. `backups` are those before a
+// new unverified one, which was made `today`. Returns the indexes of those that add nothing to the
+// first, the last of each day, the newest three, and the two around each replacement of the store.
+std::vector<std::size_t> surplus_unverified(std::span<const BackupFacts> backups,
+                                            std::int64_t today);
 
 }  // namespace varve::store

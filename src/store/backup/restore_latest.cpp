@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Chooses the backup for `restore --latest`.
+#include "store/backup/restore_latest.hpp"
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -11,8 +12,6 @@
 #include "engine/fill/overlay.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"
-#include "store/backup/backup_series.hpp"
-#include "store/backup/restore.hpp"
 #include "store/backup/restore_places.hpp"
 
 namespace varve::store {
@@ -47,7 +46,7 @@ Result<std::vector<SeriesEntry>> series_for(io::FileSystem& files, const Restore
   origins.erase("");
   if (origins.size() > 1 || is_foreign) {
     return fail(ErrorCode::invalid_argument, "usage",
-                fmt::format("this directory has backups of {}; {}name a backup without --latest",
+                fmt::format("this directory has backups of {}; {}name one of the backups instead",
                             fmt::join(origins, " and "),
                             origins.contains(origin) ? "none of the target's own has verified, so "
                                                      : "restore to one of these paths, or "),
@@ -80,47 +79,55 @@ Result<bool> matches_catalogue(std::span<const Format* const> formats, io::FileS
 
 }  // namespace
 
-Result<Restored> restore_latest(std::span<const Format* const> formats, io::FileSystem& files,
-                                RestoreRequest request) {
-  const std::string directory = request.backup;
+Result<LatestBackup> find_latest_backup(std::span<const Format* const> formats,
+                                        io::FileSystem& files, const RestoreRequest& request) {
+  const std::string& directory = request.backup;
   VARVE_ASSIGN(const auto entries, series_for(files, request));
   std::vector<std::string> warnings;
   for (auto entry = entries.begin(); entry != entries.end(); ++entry) {
-    request.backup = io::join(directory, entry->name);
+    const std::string place = io::join(directory, entry->name);
     VARVE_ASSIGN(const bool good,
-                 entry->verified ? matches_catalogue(formats, files, request.backup) : false);
+                 entry->verified ? matches_catalogue(formats, files, place) : false);
     if (!good) {
       warnings.push_back(entry->name + " was passed over, because it " +
                          (entry->verified ? "no longer matches its catalogue" : "did not verify"));
       continue;
     }
-    VARVE_ASSIGN(Restored restored, restore(formats, files, request));
     const auto rival = std::ranges::find_if(entries, [&entry](const SeriesEntry& other) {
       return other.verified && other.seen.coexisted_with(entry->seen);
     });
     if (rival != entries.end()) {
       warnings.push_back(two_stores_warning(rival->name));
     }
-    while (++entry != entries.end()) {
-      if (entry->held) {
-        warnings.push_back("the older " + entry->name + " may have records that this backup lacks");
-      }
-    }
-    if (const Json* const said = restored.report.detail.find("warning")) {
-      warnings.push_back(*said->as_text());
-    }
-    model::remove_member(restored.report.detail, "warning");
-    restored.report.detail.set("backup", request.backup);
-    if (!warnings.empty()) {
-      restored.report.detail.set("warning", fmt::format("{}", fmt::join(warnings, "; ")));
-    }
-    return restored;
+    return LatestBackup{place, std::move(warnings), {std::next(entry), entries.end()}};
   }
   return fail(ErrorCode::damaged, "backup-unverified",
               fmt::format("no backup here is good, so nothing was restored: {}; `varve salvage "
                           "BACKUP -o STORE` saves the intact records of a damaged one",
                           fmt::join(warnings, "; ")),
               directory);
+}
+
+Result<Restored> restore_latest(std::span<const Format* const> formats, io::FileSystem& files,
+                                RestoreRequest request) {
+  VARVE_ASSIGN(LatestBackup latest, find_latest_backup(formats, files, request));
+  request.backup = latest.place;
+  VARVE_ASSIGN(Restored restored, restore(formats, files, request));
+  std::vector<std::string>& warnings = latest.warnings;
+  for (const SeriesEntry& older : latest.older) {
+    if (older.held) {
+      warnings.push_back("the older " + older.name + " may have records that this backup lacks");
+    }
+  }
+  if (const Json* const said = restored.report.detail.find("warning")) {
+    warnings.push_back(*said->as_text());
+  }
+  model::remove_member(restored.report.detail, "warning");
+  restored.report.detail.set("backup", request.backup);
+  if (!warnings.empty()) {
+    restored.report.detail.set("warning", fmt::format("{}", fmt::join(warnings, "; ")));
+  }
+  return restored;
 }
 
 }  // namespace varve::store

@@ -38,18 +38,23 @@ SparedParts::SparedParts(const Format& format, io::FileSystem& files, OpenOption
                          std::string newest)
     : format_(format), files_(files), options_(std::move(options)), newest_(std::move(newest)) {}
 
+void SparedParts::add_damaged_parts(const Finding& finding, Parts& parts) const {
+  if (model::shows_damaged_side_file(format_.descriptor().entries, finding)) {
+    parts[finding.file] = finding.file;
+  } else if (finding.kind == model::k_lost_start_kind || finding.kind == model::k_lost_end_kind) {
+    const bool at_start = finding.kind == model::k_lost_start_kind;
+    parts[at_start ? "start of the archive" : "end of the archive"] = ".";
+    parts["segment next to " + finding.file] = ".";  // in case of a second loss
+  }
+}
+
+void SparedParts::see_finding(const Finding& finding) { add_damaged_parts(finding, wanted_); }
+
 Result<SparedParts::Parts> SparedParts::damaged_parts(const std::string& copy) const {
   VARVE_ASSIGN(const auto view, open_view(format_, files_, copy, options_));
   Parts parts;
-  model::FindingTap findings(nullptr, [&](const Finding& finding) {
-    if (model::shows_damaged_side_file(format_.descriptor().entries, finding)) {
-      parts[finding.file] = finding.file;
-    } else if (finding.kind == model::k_lost_start_kind || finding.kind == model::k_lost_end_kind) {
-      const bool at_start = finding.kind == model::k_lost_start_kind;
-      parts[at_start ? "start of the archive" : "end of the archive"] = ".";
-      parts["segment next to " + finding.file] = ".";  // in case of a second loss
-    }
-  });
+  model::FindingTap findings(nullptr,
+                             [&](const Finding& finding) { add_damaged_parts(finding, parts); });
   VerifyRequest quick;
   quick.quick = true;
   VARVE_TRY(view->verify(quick, findings));
@@ -57,7 +62,10 @@ Result<SparedParts::Parts> SparedParts::damaged_parts(const std::string& copy) c
 }
 
 Result<void> SparedParts::survey_newest() {
-  VARVE_ASSIGN(wanted_, damaged_parts(newest_));
+  // The older copies get the quick check, so only its parts can be compared with theirs.
+  if (!is_newest_verified_ || !wanted_.empty()) {
+    VARVE_ASSIGN(wanted_, damaged_parts(newest_));
+  }
   for (const auto& [part, file] : wanted_) {
     known_.insert(file);
   }

@@ -18,12 +18,18 @@ class SparedParts {
   // `newest` is the path of the newest copy of the store, which is read only by add_older().
   SparedParts(const Format& format, io::FileSystem& files, OpenOptions options, std::string newest);
 
+  // Takes each finding of a full verification of the newest copy, and then its end. Unless one of
+  // them names a damaged part, add_older() need not verify that copy again.
+  void see_finding(const Finding& finding);
+  void end_verification() { is_newest_verified_ = true; }
+
   // Takes the path of the next older copy, and sets `intact_part` if that copy has to stay.
   Result<void> add_older(const std::string& copy, BackupFacts& facts);
 
  private:
   // Each part with the file that an intact copy must have; "." if there is no such file.
   using Parts = std::map<std::string, std::string>;
+  void add_damaged_parts(const Finding& finding, Parts& parts) const;
   Result<Parts> damaged_parts(const std::string& copy) const;
   Result<void> survey_newest();
   // Of a side file that `copy` has, and that is absent or empty in the newest copy.
@@ -33,6 +39,7 @@ class SparedParts {
   io::FileSystem& files_;
   OpenOptions options_;
   std::string newest_;
+  bool is_newest_verified_ = false;
   std::optional<Result<void>> surveyed_;
   Parts wanted_;                   // no verified copy so far has them intact
   std::set<std::string> missing_;  // those of them that `newest` lacks without a warning

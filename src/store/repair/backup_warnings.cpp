@@ -128,8 +128,39 @@ Result<void> warn_of_lost_header(const RepairSubject& store, RepairPlan& plan) {
   return {};
 }
 
+// A backup that was made after a wipe or a rollback verifies like any other. Only the mark in the
+// last one from before shows that the operator may want that one instead.
+void warn_of_loss_before(const RepairSubject& store, const StoreBackup& backup, RepairPlan& plan) {
+  io::FileSystem& files = store.files.inner();  // other users' backups may be unreadable
+  const std::string place = io::split_path(backup.path).parent;
+  const auto [directory, name] = io::split_path(place);
+  const auto series = list_series(files, directory);
+  if (!series) {
+    return;
+  }
+  const auto own = std::ranges::find(*series, name, &SeriesEntry::name);
+  const auto older = std::find_if(own, series->end(), [&](const SeriesEntry& entry) {
+    return entry.number < own->number && entry.stem == own->stem && entry.origin == own->origin &&
+           entry.verified && has_unaccepted_loss(files, entry, place);
+  });
+  if (older == series->end()) {
+    return;
+  }
+  // It comes first, so that no long plan leaves it out.
+  std::vector<Consequence>& said = plan.report.consequences;
+  said.insert(
+      said.begin(),
+      {"earlier_loss", plan.report.harm(), Bound::at_least, 0,
+       "an older backup may have records that this one lacks, as after a wipe or a "
+       "rollback; to restore it instead, run `" +
+           restore_command(store.name, store.request, io::join(directory, older->name)) + '`'});
+}
+
 void warn_of_used_backup(const RepairSubject& store, const StoreBackup& backup, RepairPlan& plan) {
   const bool restores = plan.report.method == RepairMethod::restore;
+  if (restores) {
+    warn_of_loss_before(store, backup, plan);
+  }
   if (restores && backup.changes.cause == Cause::accepted && store.request.restore.empty()) {
     plan.passed_over.push_back({"follow_up", Harm::none, Bound::exact, 1,
                                 "the store was repaired or restored after this backup, so records "

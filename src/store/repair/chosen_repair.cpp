@@ -43,12 +43,9 @@ void plan_lost_consumers(const RepairSubject& store, RepairPlan& plan) {
       plan.add_harm({"consumer_rewound", Harm::changed, Bound::at_least, 0,
                      "consumer " + change.name +
                          " has lost its files, so it is registered again at the first record"});
-    } else if (change.kind == model::IntentChange::Kind::consumer_returns) {
-      plan.passed_over.push_back(
-          {"follow_up", Harm::none, Bound::exact, 1,
-           "the log has lost the consumer " + change.name +
-               " since its last backup; unless you removed it, start it before the writer drops "
-               "any records"});
+    } else if (std::string warning = model::lost_consumer_warning(change, newest->changes);
+               !warning.empty()) {
+      plan.passed_over.push_back({"follow_up", Harm::none, Bound::exact, 1, std::move(warning)});
     }
   }
 }

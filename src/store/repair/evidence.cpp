@@ -107,7 +107,12 @@ class Gatherer {
   }
 
   Result<void> try_named_backup() {
-    const std::string copy = store_path(store_.files, store_.request.restore);
+    VARVE_ASSIGN(const LatestBackup chosen,
+                 named_backup(store_.formats, store_.files, store_.path, store_.request.restore));
+    for (const std::string& warning : chosen.warnings) {
+      plan_.passed_over.push_back({"follow_up", Harm::none, Bound::exact, 1, warning});
+    }
+    const std::string copy = store_path(store_.files, chosen.place);
     VARVE_ASSIGN(StoreBackup named, backup_at(store_.format, store_.files, store_.path, copy));
     store_.backups = {std::move(named)};
     now_.verdict = Verdict::damaged;

@@ -32,9 +32,10 @@ namespace {
 // Of the error with which a format refuses to salvage a directory of several stores.
 constexpr std::string_view k_tenants_reason = "tenants";
 
-Result<const Format*> format_of_backup(std::span<const Format* const> formats,
-                                       io::FileSystem& files, const std::string& backup) {
-  auto source = find_restore_source(formats, files, backup);
+Result<const Format*> format_of_backup(std::span<const Format* const> formats, ErrorWatch& files,
+                                       const std::string& store, const std::string& named) {
+  VARVE_ASSIGN(const LatestBackup backup, named_backup(formats, files, store, named));
+  auto source = find_restore_source(formats, files, backup.place);
   if (!source && source.error().code == ErrorCode::not_a_store) {
     source.error().message =
         "there is no readable backup.json here; --restore takes one backup, and --backups a "
@@ -62,7 +63,7 @@ Result<const Format*> format_of_missing_store(std::span<const Format* const> for
     return std::unexpected(std::move(absence));
   }
   if (!request.restore.empty()) {
-    return format_of_backup(formats, files, request.restore);
+    return format_of_backup(formats, files, path, request.restore);
   }
   std::optional<StoreBackup> namesake;
   for (const Format* const format : formats) {
@@ -111,7 +112,7 @@ Result<const Format*> format_to_repair(std::span<const Format* const> formats, E
     return std::unexpected(std::move(there).error());
   }
   if (!request.restore.empty()) {
-    return format_of_backup(formats, files, request.restore);
+    return format_of_backup(formats, files, path, request.restore);
   }
   const auto found = locate(formats, files, path, name);
   if (!found &&

@@ -14,6 +14,7 @@
 #include "base/shell_word.hpp"
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/copy_catalogue.hpp"
+#include "engine/files/inner_swap.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/other_reading.hpp"
 #include "io/access.hpp"
@@ -86,6 +87,20 @@ bool is_backup_or_its_store(io::FileSystem& files, const std::string& path) {
   const io::SplitPath place = io::split_path(io::resolve_last_component(files, path));
   const auto around = store_in_backup(files, place.parent);
   return store_in_backup(files, path) || (around && io::split_path(*around).name == place.name);
+}
+
+Result<LatestBackup> named_backup(std::span<const Format* const> formats, ErrorWatch& files,
+                                  const std::string& store, const std::string& named) {
+  // The backups that are not taken may be unreadable without harm.
+  io::FileSystem& unwatched = files.inner();
+  const auto root = unwatched.open_directory(store);
+  const bool is_gone =
+      root ? model::is_vacant(**root) == true : root.error().system_errno == ENOENT;
+  const auto series = list_series(unwatched, named);
+  if (!is_gone || !series || series->empty() || is_backup_or_its_store(unwatched, named)) {
+    return LatestBackup{named, {}, {}};
+  }
+  return find_latest_backup(formats, unwatched, {named, store});
 }
 
 std::unexpected<Error> refuse_foreign_backups(const std::string& store,

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "store/backup/restore_latest.hpp"
 #include "store/backup/store_backups.hpp"
 #include "store/repair/error_watch.hpp"
 #include "varve/consequence.hpp"
@@ -51,6 +52,11 @@ std::string command_for(const std::string& store, const RepairRequest& request);
 // The one that restores `backup` in its place.
 std::string restore_command(const std::string& store, RepairRequest request,
                             const std::string& backup);
+
+// The backup that `--restore` names. For a store that is missing or empty, as on a new machine, a
+// directory of backups stands for its newest good one.
+Result<LatestBackup> named_backup(std::span<const Format* const> formats, ErrorWatch& files,
+                                  const std::string& store, const std::string& named);
 
 // Neither is ever repaired in place.
 bool is_backup_or_its_store(io::FileSystem& files, const std::string& path);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "engine/backup/catalogue_check.hpp"
+#include "engine/backup/continuation.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/succession.hpp"
 #include "tay/codec/entries.hpp"
@@ -123,8 +124,10 @@ Result<bool> add_what_is_whole(io::FileSystem& files, const std::string& path, u
 Result<WriteReport> backup_once(io::FileSystem& files, const std::string& path,
                                 const std::string& target, const WriteRequest& request,
                                 bool expects_owner) {
+  static constexpr model::Growth k_by_appending;
   model::CopyRequest copy;
   copy.format = "tay";
+  copy.growth = &k_by_appending;
   copy.entries = k_entries;
   copy.source_path = path;
   copy.source_directory = path;

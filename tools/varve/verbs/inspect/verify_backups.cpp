@@ -121,10 +121,13 @@ std::vector<BackupProblem> lost_parts(io::FileSystem& files, const Target& targe
   store::SparedParts parts(*target.format, files, open_options(target), target.path);
   for (const store::SeriesEntry& older : series.older) {
     store::BackupFacts facts{.verified = older.verified};
-    const std::string copy =
-        store::store_path(files, io::join(io::split_path(place).parent, older.name));
-    if (parts.add_older(copy, facts) && older.verified && !older.held &&
-        !facts.intact_part.empty()) {
+    const std::string backup = io::join(io::split_path(place).parent, older.name);
+    if (!parts.add_older(store::store_path(files, backup), facts) || !older.verified ||
+        older.held || facts.intact_part.empty()) {
+      continue;
+    }
+    const auto changes = changes_between_backups(files, backup, place);
+    if (!changes || changes->cause != model::Changes::Cause::accepted) {
       problems.push_back(unexplained_loss(older.name, "has the last intact " + facts.intact_part));
     }
   }
@@ -150,12 +153,7 @@ std::vector<BackupProblem> problems_of(Session& session, const std::string& plac
                                        : "its time is in the future; check the clock"});
   }
   for (const store::SeriesEntry& older : series.older) {
-    if (!older.held) {
-      continue;
-    }
-    const auto changes = changes_between_backups(
-        session.context().files, io::join(io::split_path(place).parent, older.name), place);
-    if (!changes || changes->cause != model::Changes::Cause::accepted) {
+    if (store::has_unaccepted_loss(session.context().files, older, place)) {
       problems.push_back(unexplained_loss(older.name, "may have records that the store has lost"));
     }
   }

@@ -39,6 +39,10 @@ Result<WriteReport> add_to_series(Session& session, const Target& target,
   if (series.keep_last == 0U) {
     return usage_error("backup: --keep-last must be at least 1");
   }
+  VARVE_TRY(session.arguments().read("keep-daily", parse_count, series.keep_daily));
+  if (series.keep_daily == 0U) {
+    return usage_error("backup: --keep-daily must be at least 1");
+  }
   const Context& context = session.context();
   VARVE_TRY(
       store::keep_output_outside(context.formats, context.files, target.path, series.directory));
@@ -52,7 +56,7 @@ Result<WriteReport> add_to_series(Session& session, const Target& target,
 }
 
 Result<int> run_backup(Session& session, const std::string& path) {
-  if (session.has("into") || session.has("keep-last")) {
+  if (session.has("into") || session.has("keep-last") || session.has("keep-daily")) {
     return run_write(session, path, std::bind_front(add_to_series, std::ref(session)));
   }
   const std::string directory = session.arguments().value("output");
@@ -92,6 +96,8 @@ const Registration k_backup({
         "anything that was not copied, such as links and unreadable directories.",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"backup events.jss -o copy", "copy a store that may be in use"},
+                 {"backup jobs --into backups --keep-last 12 --keep-daily 7",
+                  "make a backup, as cron does every five minutes"},
                  {"backup archive --into backups --keep-last 7", "make a nightly backup"},
                  {"backup archive --into backups --keep-last 7 --reuse-compacted 7d",
                   "add only the new segments of a compacted archive"},
@@ -100,7 +106,8 @@ const Registration k_backup({
         {{"output", "DIR", "the new directory", 'o'},
          {"since", "EARLIER", "link or clone the files that are unchanged since this backup"},
          {"into", "DIR", "add a verified backup to DIR, sharing files with the last one there"},
-         {"keep-last", "N", "with --into, then remove all but the newest N backups of this store"}},
+         {"keep-last", "N", "with --into, then remove all but the newest N backups of this store"},
+         {"keep-daily", "N", "also keep the last verified backup of each of N days (UTC)"}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_backup,
     .page = "docs/guide/backup.md",

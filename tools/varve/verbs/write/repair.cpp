@@ -287,7 +287,8 @@ const Registration k_repair({
         "The exit code is 0 if the store is healthy, or was repaired with nothing lost or held. It "
         "is 1 after any other repair, and 2 if the store still needs one.",
     .operands = {{"STORE", "file or directory of any format"}},
-    .examples = {{"repair jobs --backups /mnt/backups", "repair it with the nightly backups"},
+    .examples = {{"repair jobs --backups /mnt/backups", "repair it with the regular backups"},
+                 {"repair jobs --restore fetched/backups", "bring a lost store to a new machine"},
                  {"repair jobs --dry-run --list", "show the plan and the jobs that it affects"},
                  {"repair jobs --backups /mnt/backups --yes", "accept a loss without a question"}},
     .options = {{"backups", "DIR", "a directory of `backup --into`, or one backup"},

@@ -1,0 +1,478 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/backup/series_pruning.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <ranges>
+#include <set>
+#include <utility>
+
+#include "base/bytes.hpp"
+#include "engine/backup/continuation.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/shared_history.hpp"
+#include "engine/files/staging_directory.hpp"
+#include "engine/function_sink.hpp"
+#include "io/small_file.hpp"
+#include "model/cursor.hpp"
+#include "model/extra_columns.hpp"
+#include "store/backup/backup_directory.hpp"
+#include "store/backup/compare_copies.hpp"
+
+namespace varve::store {
+
+namespace {
+
+constexpr std::string_view k_hold_text =
+    "This backup may be the last copy of records that the store has lost.\n"
+    "`varve backup --keep-last` does not remove it while this file exists.\n";
+constexpr std::string_view k_accepted_text =
+    "The loss for which this backup is kept was accepted, or its records were fetched again.\n"
+    "`varve verify --max-age` does not report it while this file exists.\n";
+constexpr std::string_view k_checked_text =
+    "This backup was compared with the next, and is removed once it is old enough.\n";
+
+std::int64_t utc_day_of(std::uint64_t time_us) {
+  constexpr std::uint64_t k_day_us = 86'400'000'000;
+  return static_cast<std::int64_t>(time_us / k_day_us);
+}
+
+class SeriesPruning {
+ public:
+  // `newest` is the new backup, or the store if there is none.
+  SeriesPruning(const SeriesRun& run, std::string newest)
+      : run_(run), newest_(std::move(newest)), surveyed_(run.earlier.size()) {
+    for (const SeriesEntry& entry : run.earlier) {
+      facts_.push_back(
+          {.verified = entry.verified, .held = entry.held, .day = utc_day_of(entry.seen.seen_us)});
+    }
+  }
+
+  Result<Pruned> prune(SparedParts& parts) {
+    mark_daily(facts_, run_.series.keep_daily.value_or(0), today());
+    const std::vector<BackupFate> plan = survey(run_.series.keep_last, parts);
+    Pruned out;
+    bool may_remove = true;
+    // Every hold is durable before a backup goes that was the evidence for it.
+    for (std::size_t i = 0; i < plan.size(); ++i) {
+      const std::string& name = run_.earlier[i].name;
+      if (!run_.request.dry_run) {
+        if (const auto marked = update_notes(i, plan[i]);
+            !marked && std::exchange(may_remove, false)) {
+          out.warnings.push_back("no backup was removed, because " + name + " cannot be marked (" +
+                                 marked.error().text() + ")");
+        }
+      }
+      if (const std::string why = why_kept(plan[i], facts_[i], surveyed_[i].error); !why.empty()) {
+        out.warnings.push_back(fmt::format("{} is kept: {}", name, why));
+      }
+    }
+    // Oldest first, so that after a crash each backup that is left still has its successor.
+    for (std::size_t i = plan.size(); i-- > 0;) {
+      if (plan[i] == BackupFate::remove && may_remove) {
+        if (!run_.request.dry_run) {
+          VARVE_TRY(remove(run_.earlier[i].name));
+        }
+        out.removed.push_back(place_of(run_.earlier[i].name));
+      }
+    }
+    return out;
+  }
+
+  std::vector<std::string> spare() {
+    // The newest verified backup stays, since there is no new one to take its place.
+    const std::uint64_t keep = std::max<std::uint64_t>(run_.series.keep_last.value_or(0), 2);
+    mark_daily(facts_, run_.series.keep_daily.value_or(0), std::nullopt);
+    SparedParts parts(run_.format, run_.files, run_.open_options(),
+                      store_path(run_.files, newest_));
+    const std::vector<BackupFate> plan = survey(keep, parts);
+    std::vector<std::string> out;
+    for (std::size_t i = 0; i < plan.size(); ++i) {
+      if (plan[i] == BackupFate::remove) {
+        out.push_back(place_of(run_.earlier[i].name));
+      }
+    }
+    return out;
+  }
+
+  // Damage makes a comparison of records worthless, so only the histories are compared.
+  Result<void> thin() {
+    Result<model::StoreHistory> later = run_.history;
+    for (std::size_t i = 0; i < facts_.size() && !facts_[i].verified; ++i) {
+      auto then = recorded_history(place_of(run_.earlier[i].name));
+      facts_[i].recreated =
+          !then || !later || model::changes_between(*then, *later).may_have_lost_records();
+      later = std::move(then);
+    }
+    const std::vector<std::size_t> surplus = surplus_unverified(facts_, today());
+    for (const std::size_t i : surplus | std::views::reverse) {
+      if (use_of(run_.earlier[i].name, is_continued(i, successor_of(i))) ==
+          BackupFacts::Use::unused) {
+        VARVE_TRY(remove(run_.earlier[i].name));
+      }
+    }
+    return {};
+  }
+
+ private:
+  struct Surveyed {
+    std::string error;         // the first
+    bool is_compared = false;  // in this run, as is needed before its removal
+  };
+
+  std::string place_of(const std::string& name) const { return run_.place_of(name); }
+  std::string copy_in(const std::string& name) const {
+    return store_path(run_.files, place_of(name));
+  }
+
+  // By the new catalogue, since a copy can span midnight.
+  std::int64_t today() const {
+    const auto catalogue = model::read_catalogue(run_.files, newest_);
+    return utc_day_of(catalogue ? catalogue->created_us
+                                : static_cast<std::uint64_t>(run_.environment.now_us()));
+  }
+
+  // 0 if the format gives a store no id, or if damage hides it.
+  std::uint64_t id_of(const std::string& store) const {
+    const auto view = run_.format.open(run_.files, store, {});
+    const auto extent = view ? model::read_extent(**view) : std::unexpected(view.error());
+    return extent ? extent->store : 0;
+  }
+  std::uint64_t own_id() {
+    if (!own_id_) {
+      own_id_ = id_of(store_path(run_.files, newest_));
+    }
+    return *own_id_;
+  }
+
+  // `is_unchanged`: a fingerprint shows that nobody has written to it, so it need not be hashed.
+  Result<BackupFacts::Use> use_of(const std::string& name, bool is_unchanged) {
+    using enum BackupFacts::Use;
+    const auto catalogue = model::read_catalogue(run_.files, place_of(name));
+    if (!catalogue) {
+      return fail(ErrorCode::damaged, "catalogue-invalid", "its catalogue cannot be read");
+    }
+    VARVE_ASSIGN(const auto top, run_.home->open_directory(name));
+    VARVE_ASSIGN(const auto entries, top->list());
+    if (std::ranges::any_of(entries, [&](const io::DirectoryEntry& entry) {
+          return entry.name != catalogue->store && entry.name != model::k_backup_catalogue_name &&
+                 entry.name != "SHA256SUMS" && entry.name != k_hold_name &&
+                 entry.name != k_accepted_name && entry.name != k_checked_name;
+        })) {
+      return has_other_files;
+    }
+    const std::string copy = io::join(place_of(name), catalogue->store);
+    if (const std::uint64_t id = own_id() != 0 ? id_of(copy) : 0; id != 0 && id != own_id()) {
+      return of_another_store;
+    }
+    VARVE_ASSIGN(const auto differences,
+                 model::check_catalogue(run_.files, copy, *catalogue, is_unchanged,
+                                        run_.format.descriptor().explain_backup_differences));
+    return std::ranges::count(differences, Severity::note, &Finding::severity) != 0 ? written_to
+                                                                                    : unused;
+  }
+
+  Result<model::StoreHistory> recorded_history(const std::string& place) const {
+    auto catalogue = model::read_catalogue(run_.files, place);
+    if (!catalogue || !catalogue->valid) {
+      return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
+    }
+    return std::move(catalogue->history);
+  }
+
+  bool is_abandoned(const std::string& place) const {
+    using Event = model::StoreEvent;
+    if (!run_.history ||
+        std::ranges::count(run_.history->events, Event::Kind::rollback, &Event::kind) == 0) {
+      return false;
+    }
+    const auto then = recorded_history(place);
+    return then && model::changes_between(*then, *run_.history).is_abandoned;
+  }
+
+  // Whether damage to a backup hides the numbers of records, which a comparison then counts
+  // wrongly.
+  bool hides_numbers(const std::string& name) const {
+    const auto view = open_view(run_.format, run_.files, copy_in(name), run_.open_options());
+    if (!view) {
+      return false;
+    }
+    const model::CursorMaker maker(run_.format, (*view)->schema(Face::log));
+    if (maker.has_sequence() || maker.counts_rows()) {
+      return false;
+    }
+    ScanRequest request;
+    request.threads = run_.request.threads;
+    request.max_memory_bytes = run_.request.max_memory_bytes;
+    model::FunctionSink sink([](const Batch&) { return true; });
+    FindingList ignored(0);
+    const auto all = (*view)->scan(request, sink, ignored);
+    request.predicate.terms = {{std::string(model::k_number_column), "0.."}};
+    const auto numbered = (*view)->scan(request, sink, ignored);
+    return all &&
+           (numbered ? numbered->rows < all->rows : model::is_caused_by_damage(numbered.error()));
+  }
+
+  Result<std::uint64_t> fingerprint_at(const std::string& place) const {
+    const auto catalogue = model::read_catalogue(run_.files, place);
+    if (!catalogue) {
+      return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
+    }
+    return model::backup_fingerprint(run_.files, place, *catalogue);
+  }
+
+  // Whether `later` continues the backup at `index`, as that is now.
+  bool is_continued(std::size_t index, const std::string& later) const {
+    const auto catalogue = model::read_catalogue(run_.files, later);
+    return catalogue && catalogue->continues &&
+           fingerprint_at(place_of(run_.earlier[index].name)) == *catalogue->continues;
+  }
+
+  std::string successor_of(std::size_t index) const {
+    return index == 0 ? newest_ : place_of(run_.earlier[index - 1].name);
+  }
+
+  // Whether the catalogues can stand in for a comparison with `later`. They cannot show that it has
+  // rotted, which matters if it may be the last backup before a loss.
+  bool is_vouched_for(std::size_t index, const std::string& later) const {
+    return later == successor_of(index) && is_continued(index, later) &&
+           (index == 0 ||
+            (!facts_[index - 1].held && is_continued(index - 1, successor_of(index - 1))));
+  }
+
+  // Compares the backup at `index` with the copy or store at `later`, which has the history `now`.
+  Result<void> compare(std::size_t index, const std::string& later,
+                       const Result<model::StoreHistory>& now, bool before_removal) {
+    VARVE_TRY(now);
+    const SeriesEntry& entry = run_.earlier[index];
+    BackupFacts& facts = facts_[index];
+    VARVE_ASSIGN(const auto then, recorded_history(place_of(entry.name)));
+    const model::Changes since = model::changes_between(then, *now);
+    facts.recreated = since.has_unrecorded_change;
+    // Damage that has ended without an event was cut off in place, or by another program.
+    const bool has_damage_ended = facts.verified && index > 0 && !facts_[index - 1].verified;
+    facts.repaired = since.has_lossy_event || (has_damage_ended && !since.has_event);
+    const bool replaced =
+        facts.recreated || facts.repaired || facts.held || since.has_lossless_salvage;
+    if (!replaced && is_vouched_for(index, later)) {
+      facts.succession = model::Succession::undecided;  // a drop may have hidden some records
+      return {};
+    }
+    auto found =
+        compare_copies(run_.format, run_.files, copy_in(entry.name), store_path(run_.files, later),
+                       run_.open_options(), {replaced, before_removal});
+    // If it is a copy of the very damage that the repair has undone, it has nothing of its own.
+    if (!facts.verified && since.has_lossless_salvage) {
+      const bool is_incomparable =
+          found ? *found == model::Succession::lost && hides_numbers(entry.name)
+                : model::is_caused_by_damage(found.error());
+      if (is_incomparable) {
+        found = model::Succession::undecided;
+      }
+    }
+    VARVE_ASSIGN(facts.succession, std::move(found));
+    // No writer can have made the later file from this one if it existed at that time.
+    if (facts.succession == model::Succession::rewritten &&
+        entry.seen.coexisted_with({now->birth, UINT64_MAX})) {
+      facts.succession = model::Succession::undecided;
+    }
+    return {};
+  }
+
+  // Only a backup that is still as it was then can have the note with this text.
+  Result<std::string> checked_text(const std::string& name) const {
+    VARVE_ASSIGN(const std::uint64_t fingerprint, fingerprint_at(place_of(name)));
+    return fmt::format("{}{:016x}\n", k_checked_text, fingerprint);
+  }
+
+  bool was_checked(const std::string& name) const {
+    const auto note =
+        run_.files.open_file(io::join(place_of(name), k_checked_name), io::OpenMode::read);
+    if (!note) {
+      return false;
+    }
+    const auto text = checked_text(name);
+    return text && io::read_up_to(**note, text->size()) == *text;
+  }
+
+  // `verified` are the earlier backups that are newer than this one, and may answer for it.
+  Result<void> examine(std::size_t index, std::span<const std::string> verified, bool is_due,
+                       bool precedes_loss) {
+    const std::string& name = run_.earlier[index].name;
+    BackupFacts& facts = facts_[index];
+    // The user may delete the backup that is kept for a loss, which would pass that role on to each
+    // one before it in turn.
+    const bool before_removal = is_due || (precedes_loss && run_.series.keep_daily);
+    const bool has_successor = !facts.held && !verified.empty();
+    if (has_successor && !before_removal) {
+      return {};
+    }
+    const bool is_checked = has_successor && was_checked(name);
+    if (is_checked && (facts.is_daily || !is_due)) {
+      facts.use = BackupFacts::Use::unused;  // until it is to be removed
+    } else if (before_removal) {
+      VARVE_ASSIGN(facts.use, use_of(name, is_checked || is_continued(index, successor_of(index))));
+    }
+    if (is_checked) {
+      facts.succession = model::Succession::undecided;
+      return {};
+    }
+    surveyed_[index].is_compared = before_removal;
+    // A backup that has rotted since its verification cannot answer for the one before it.
+    for (const std::string& next : verified | std::views::reverse) {
+      if (!facts.held && compare(index, next, recorded_history(next), before_removal)) {
+        return {};
+      }
+    }
+    return compare(index, newest_, run_.history, before_removal);
+  }
+
+  // Each backup is compared with the next verified one when that is new, and again once there are
+  // `keep_last` newer ones.
+  std::vector<BackupFate> survey(std::optional<std::uint64_t> keep_last, SparedParts& parts) {
+    const std::size_t due = first_due(facts_, keep_last);
+    // Of the earlier ones that are newer than the one at hand.
+    std::vector<std::string> verified;
+    std::set<std::string> abandoned;
+    bool precedes_loss = false;
+    for (std::size_t i = 0; i < facts_.size(); ++i) {
+      const std::string place = place_of(run_.earlier[i].name);
+      if (is_abandoned(place)) {
+        abandoned.insert(place);
+      } else {
+        // A backup of an abandoned history cannot show what the store has lost since.
+        std::erase_if(verified, [&](const std::string& next) { return abandoned.contains(next); });
+      }
+      if (const auto examined = examine(i, verified, i >= due, precedes_loss); !examined) {
+        surveyed_[i].error = examined.error().text();
+      }
+      if (facts_[i].verified) {
+        verified.push_back(place);
+        precedes_loss =
+            precedes_loss || is_held(plan_pruning({&facts_[i], 1}, std::nullopt)[0], facts_[i]);
+      }
+    }
+    for (std::size_t i = 0; i < facts_.size(); ++i) {
+      if (const auto found = parts.add_older(copy_in(run_.earlier[i].name), facts_[i]); !found) {
+        facts_[i].use = BackupFacts::Use::unknown;
+        surveyed_[i].error = found.error().text();
+      }
+    }
+    return plan_pruning(facts_, keep_last);
+  }
+
+  // Later events, or an archive's retention, can erase the evidence for this.
+  bool is_loss_accepted(const std::string& name) const {
+    const auto then = recorded_history(place_of(name));
+    if (then && run_.history &&
+        model::changes_between(*then, *run_.history).cause == model::Changes::Cause::accepted) {
+      return true;
+    }
+    return lacks_only_closed_gaps(run_.format, run_.files, copy_in(name),
+                                  store_path(run_.files, newest_), run_.open_options()) == true;
+  }
+
+  // An empty text removes the note.
+  Result<void> set_note(const std::string& name, std::string_view note,
+                        std::string_view text) const {
+    VARVE_ASSIGN(const auto top, run_.home->open_directory(name));
+    if (text.empty()) {
+      VARVE_TRY(top->remove_file(note));
+    } else {
+      VARVE_ASSIGN(const auto file, top->open_file(note, io::OpenMode::create));
+      VARVE_TRY(file->write_at(base::as_bytes(text), 0));
+      VARVE_TRY(file->sync());
+    }
+    return top->sync();
+  }
+
+  Result<void> update_notes(std::size_t index, BackupFate fate) const {
+    const SeriesEntry& entry = run_.earlier[index];
+    const bool held = is_held(fate, facts_[index]);
+    // An acceptance lasts only as long as its hold, so it goes first.
+    const bool stays_accepted = entry.is_accepted && entry.held && held;
+    if (entry.is_accepted && !stays_accepted) {
+      VARVE_TRY(set_note(entry.name, k_accepted_name, ""));
+    }
+    if (held != entry.held) {
+      VARVE_TRY(set_note(entry.name, k_hold_name, held ? k_hold_text : ""));
+    }
+    if (held && !stays_accepted && is_loss_accepted(entry.name)) {
+      VARVE_TRY(set_note(entry.name, k_accepted_name, k_accepted_text));
+    }
+    // Across the backups that are removed meanwhile, a move would look like a loss.
+    if (run_.series.keep_daily && fate != BackupFate::remove && surveyed_[index].is_compared &&
+        is_superseded(facts_[index])) {
+      VARVE_ASSIGN(const std::string text, checked_text(entry.name));
+      VARVE_TRY(set_note(entry.name, k_checked_name, text));
+    }
+    return {};
+  }
+
+  Result<void> remove(const std::string& name) const {
+    VARVE_ASSIGN(const auto staging,
+                 model::StagingDirectory::create(run_.files, run_.environment, place_of(name)));
+    VARVE_TRY(run_.home->rename(name, staging->directory(), model::k_staged_backup));
+    VARVE_TRY(staging->directory().sync());
+    return run_.home->sync();
+  }
+
+  // Empty if nothing needs saying.
+  static std::string why_kept(BackupFate fate, const BackupFacts& facts, const std::string& error) {
+    // A damaged backup may number its records wrongly, so it proves no loss.
+    switch (fate == BackupFate::last_copy && !facts.verified ? BackupFate::before_replacement
+                                                             : fate) {
+      case BackupFate::in_use:
+        return facts.use == BackupFacts::Use::has_other_files ? "files were added to it"
+               : facts.use == BackupFacts::Use::written_to    ? "it was written to"
+                                                              : "it is of another store";
+      case BackupFate::unchecked:
+        return "it could not be checked (" + error + ")";
+      case BackupFate::last_intact:
+        return "it has the last intact " + facts.intact_part +
+               (facts.part_is_missing
+                    ? ", which the store has lost; `varve repair --backups` puts that back, or "
+                      "delete this backup"
+                    : "; see `varve verify`");
+      case BackupFate::last_copy:
+        return "it has records that the store has lost since; rename it to keep it for good, or "
+               "delete it";
+      case BackupFate::before_replacement:
+        return "it may have records that the store has lost, because the store was damaged, "
+               "repaired or replaced since; rename it to keep it for good, or delete it";
+      default:
+        return {};
+    }
+  }
+
+  const SeriesRun& run_;
+  std::string newest_;
+  std::vector<BackupFacts> facts_;  // these two by the index in SeriesRun::earlier
+  std::vector<Surveyed> surveyed_;
+  std::optional<std::uint64_t> own_id_;
+};
+
+}  // namespace
+
+std::string SeriesRun::place_of(const std::string& name) const {
+  return io::join(series.directory, name);
+}
+
+OpenOptions SeriesRun::open_options() const {
+  return {request.threads, request.max_memory_bytes, request.options};
+}
+
+Result<Pruned> prune_series(const SeriesRun& run, const std::string& newest, SparedParts& parts) {
+  return SeriesPruning(run, newest).prune(parts);
+}
+
+Result<void> thin_unverified(const SeriesRun& run, const std::string& newest) {
+  return SeriesPruning(run, newest).thin();
+}
+
+std::vector<std::string> spare_backups(const SeriesRun& run) {
+  return SeriesPruning(run, run.path).spare();
+}
+
+}  // namespace varve::store

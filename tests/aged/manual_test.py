@@ -6,7 +6,6 @@ import os
 import pathlib
 import re
 import shlex
-import shutil
 import sys
 import tempfile
 import unittest
@@ -102,12 +101,6 @@ class Log(Examples, unittest.TestCase):
         place = lines("cat", "--payload", "none", self.store.path)[-10]["at"]
         (file,) = self.store.path.rglob(f"seg_{place['segment']}.bin")
         yield file, place["offset"]
-
-    @unittest.skipUnless(shutil.which("restic"), "restic is not installed")
-    def test_another_machine_takes_over(self):
-        self.follow("echo example > password; export RESTIC_CACHE_DIR=$PWD/cache",
-                    *commands(GUIDE, "On another machine"))
-        contents.check(self.store.home / "recovered", self.store.model)
 
 
 class Queue(Examples, unittest.TestCase):

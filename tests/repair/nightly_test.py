@@ -94,18 +94,35 @@ class Routine(unittest.TestCase):
                              {"mailer": {"place": 0, "lag": 55}})
             self.assertEqual(varve.repair("wal", "b")["consequences"], [])
 
-    def test_a_backup_warns_of_lost_consumers_but_not_of_removed_ones(self):
+    def test_a_backup_names_each_missing_consumer_once(self):
         def warning():
             report = json.loads(self.varve("backup", "wal", "--into", "b", "--json"))
             return report["detail"].get("warning")
-        varve.Consumer("wal", "audit").close()
+        for name in "audit", "mailer":
+            varve.Consumer("wal", name).close()
         self.assertIsNone(warning())
         self.varve("recover", "--remove-consumer=audit", "wal")
-        self.assertIsNone(warning())
-        varve.Consumer("wal", "mailer").close()
+        self.assertIn("consumer audit since its last backup; unless you removed it", warning())
         self.assertIsNone(warning())
         shutil.rmtree("wal/consumers")
         self.assertIn("lost the consumer mailer", warning())
+
+    def test_a_consumer_that_has_registered_again_after_a_drop_is_named(self):
+        for name in "audit", "mailer":
+            varve.Consumer("wal", name).close()
+        self.night()
+        for path in Path("wal/consumers").glob("audit.*"):
+            path.unlink()
+        with varve.Consumer("wal", "mailer") as mailer:
+            mailer.read_batch()
+            mailer.commit()
+        self.log.drop_consumed()
+        varve.Consumer("wal", "audit").close()
+        self.log.close()
+        for words in ("repair", "wal", "--backups", "b"), ("backup", "wal", "--into", "b"):
+            said = self.varve(*words, "--json")
+            self.assertIn("consumer audit since its last backup; it has registered again", said)
+            self.assertNotIn("consumer mailer", said)
 
     def test_the_repair_of_a_missing_log_names_the_consumers_that_may_repeat(self):
         varve.Consumer("wal", "mailer").close()

@@ -83,8 +83,8 @@ class CopyComparison {
       return std::ranges::binary_search(excused, number);
     };
     // The rows that follow a lost end may have taken its numbers.
-    if (shared->parted_at) {
-      VARVE_ASSIGN(const auto rest, numbers_in({shared->parted_at, {}, {}, {}, {}}));
+    if (const auto parted = shared->parted_at) {
+      VARVE_ASSIGN(const auto rest, numbers_in({parted, {}, {}, {}, {}}));
       if (!std::ranges::all_of(rest, is_excused)) {
         return false;
       }

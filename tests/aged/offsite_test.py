@@ -33,7 +33,8 @@ class Offsite(unittest.TestCase):
         url = server.wait_for(r"http://127\.0\.0\.1:\d+")[0]
         self.environment = {
             "PATH": f"{self.work}/bin:{os.environ['PATH']}",
-            "RESTIC_REPOSITORY": f"s3:{url}/bucket", "RESTIC_PASSWORD_FILE": f"{self.work}/password",
+            "RESTIC_REPOSITORY": f"s3:{url}/bucket",
+            "RESTIC_PASSWORD_FILE": f"{self.work}/password",
             "AWS_ACCESS_KEY_ID": "writer", "AWS_SECRET_ACCESS_KEY": "secret-key"}
 
     def follow(self, heading, home, name, user=None):

@@ -285,7 +285,8 @@ def tools() -> list[Part]:
             f"export {WITH_RCLONE}; {PYTHON} tests/remote/buckets.py {VARVE}; "
             f"{PYTHON} tests/docs/examples.py {VARVE} --no-skip docs/guide/share.md; "
             f"{ctest} -R '^aged\\.'",
-            "tests/remote tests/aged src/remote docs/guide/share.md",
+            "tests/remote tests/aged src/remote src/store/backup docs/guide/share.md "
+            "docs/guide/backup.md",
             5,
             EVERYTHING,
             DATA_PYTHON,

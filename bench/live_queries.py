@@ -28,6 +28,7 @@ from week_tools import free_address, link_archive, run, running
 
 FEED = os.environ.get("VARVE_WEEK_FEED", "build/bench/bench/bench_week_feed")
 EVENTS_PER_WEEK = 500 * 7 * 86_400
+TEN_MINUTES = 500 * 600  # in events
 ORIGIN_US = 1_783_123_200 * 10**6
 RECORDED_EVENTS = 800_000  # nearly a segment
 SAMPLES = 5
@@ -101,11 +102,11 @@ class Questions:
             self.note(f"{name}, of {peer}", ours.seconds / theirs.seconds, "times")
         return ours
 
-    def references(self, name: str, table: str, column: str) -> None:
-        """An ordinary subject gets three references within ten minutes, and maybe some later."""
-        middle = self.events // 2
-        subjects = self.ask(f"select {column} from {table}_log where seq between {middle} and "
-                            f"{middle + 300_000} group by 1 having count(*) = 3 "
+    def references(self, name: str, table: str, column: str, count: int, events: int) -> None:
+        """Of subjects that get `count` references within the middle `events` of the archive."""
+        first_seq = max(self.events - events, 0) // 2
+        subjects = self.ask(f"select {column} from {table}_log where seq between {first_seq} and "
+                            f"{first_seq + events} group by 1 having count(*) = {count} "
                             f"order by 1 limit {SAMPLES}").rows
         first, *others = (f"from {table} where {column} = '{subject}'" for [subject] in subjects)
         runs = [self.compare(name, f"select did {first}", table)]
@@ -118,10 +119,13 @@ class Questions:
                   self.ask(f"select count(*) {first}").read / runs[0].read, "times")
 
     def likes(self) -> None:
-        self.references("a post's likes", "likes", "subject_uri")
+        self.references("a post's likes", "likes", "subject_uri", 3, TEN_MINUTES)
 
     def followers(self) -> None:
-        self.references("an account's followers", "follows", "subject_did")
+        """In 10 million events, 95 % of the followed accounts get at most five followers, and
+        99.9 % at most 40. A popular one gets about a hundred, each in another block."""
+        self.references("an account's followers", "follows", "subject_did", 5, self.events)
+        self.references("a popular account's followers", "follows", "subject_did", 3, TEN_MINUTES)
 
     def table(self) -> None:
         statement = "select count(subject_uri), max(subject_uri) from likes"

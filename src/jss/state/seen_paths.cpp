@@ -2,6 +2,7 @@
 #include "jss/state/seen_paths.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <string>
 #include <utility>
 
@@ -11,6 +12,9 @@ namespace {
 
 // About 25,000 paths, which the processor's cache holds.
 constexpr std::uint64_t k_path_window_bytes = std::uint64_t{2} << 20;
+// About 70 minutes. The ring takes at most 1/32 of the memory.
+constexpr std::uint64_t k_max_time_bits = std::uint64_t{1} << 22;
+constexpr int k_time_bit_shift = 10;  // from microseconds
 
 // | rkey size (1) | rkey | DID |, valid until the thread's next call.
 std::string_view seen_key(const FoldFields& row) {
@@ -46,7 +50,18 @@ SeenPaths::SeenPaths(bool reverse, std::uint64_t memory_bytes)
       min_window_bytes_(memory_bytes == UINT64_MAX
                             ? memory_bytes
                             : std::min(memory_bytes / 4, k_path_window_bytes)),
-      max_window_bytes_(min_window_bytes_) {}
+      max_window_bytes_(min_window_bytes_),
+      remembered_times_(
+          std::bit_floor(std::clamp<std::uint64_t>(memory_bytes / 4, 1, k_max_time_bits))) {}
+
+std::size_t SeenPaths::time_bit(const WitnessedRange& range) const {
+  return (static_cast<std::uint64_t>(range.first_us) >> k_time_bit_shift) &
+         (remembered_times_.size() - 1);
+}
+
+bool SeenPaths::may_remember(const std::optional<WitnessedRange>& range) const {
+  return !range || remembered_times_[time_bit(*range)];
+}
 
 SeenPaths::Seen SeenPaths::add(const FoldFields& row, std::int64_t witnessed_at) {
   const std::uint64_t seq = std::max<std::uint64_t>(row.seq, 1);  // 0 stands for an absent key
@@ -60,7 +75,7 @@ SeenPaths::Seen SeenPaths::add(const FoldFields& row, std::int64_t witnessed_at)
   const std::string_view key = seen_key(row);
   const auto range = punctual_range(row.rkey);
   Seen seen = Seen::no;
-  if (paths_.find(key) != 0 || (range && window_.find(key) != 0)) {
+  if ((may_remember(range) && paths_.find(key) != 0) || (range && window_.find(key) != 0)) {
     seen = Seen::yes;
   } else if (range && forgotten_starts_.contains(range->first_us)) {
     seen = Seen::perhaps;
@@ -75,13 +90,16 @@ SeenPaths::Seen SeenPaths::add(const FoldFields& row, std::int64_t witnessed_at)
     // Backwards, only the newest row of a path counts. Forwards, the deletion of a record that the
     // pass has not met ends nothing.
     paths_.raise(key, seq);
+    if (range) {
+      remembered_times_[time_bit(*range)] = true;
+    }
   }
   return seen;
 }
 
 bool SeenPaths::is_ended(const FoldFields& record) const {
   return accounts_.find(record.did) > record.seq ||
-         (!paths_.empty() && paths_.find(seen_key(record)) > record.seq);
+         (may_remember(punctual_range(record.rkey)) && paths_.find(seen_key(record)) > record.seq);
 }
 
 void SeenPaths::forget(std::int64_t now_us) {

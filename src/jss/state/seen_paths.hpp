@@ -13,6 +13,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -53,6 +54,9 @@ class SeenPaths {
   std::uint64_t memory_bytes() const { return remembered_bytes() + window_.memory_bytes(); }
 
  private:
+  std::size_t time_bit(const WitnessedRange& range) const;
+  // False if `paths_` has no path whose record key has this punctual range.
+  bool may_remember(const std::optional<WitnessedRange>& range) const;
   void forget(std::int64_t now_us);
 
   bool reverse_;
@@ -62,6 +66,9 @@ class SeenPaths {
   base::HighestByKey accounts_;  // that a sync or a deletion has ended
   base::HighestByKey paths_;
   base::HighestByKey window_;
+  // A ring with a bit for each millisecond, set for the time of each key in `paths_`. Rows come
+  // nearly in the order of those times, so testing it spares most of them a miss of the cache.
+  std::vector<bool> remembered_times_;
   std::vector<Forgotten> forgotten_;
   WitnessedRange forgotten_starts_ = Forgotten().starts;  // covers all of forgotten_
 };

@@ -138,6 +138,23 @@ class CutQueue(QueueTest):
             subprocess.run(["rm", "-r", *os.listdir()], check=True)
 
 
+class UnverifiedBackup(QueueTest):
+    def test_its_restore_names_the_damage_that_an_older_backup_then_fills(self):
+        payloads = [f"<{number}>".encode() for number in range(10)]
+        with varve.open_log("outbox") as log:
+            log.append_batch(payloads)
+        self.varve("backup", "outbox", "--into", "b")
+        (segment,) = Path("outbox").rglob("seg_*")
+        overwrite(segment, segment.read_bytes().index(b"<2>"), b"no")
+        self.varve("backup", "outbox", "--into", "b", code=2)
+        (backup,) = Path("b").glob("*.unverified")
+        said = self.varve("repair", "new", "--restore", backup, "--yes", code=1)
+        self.assertIn("for the fault that remains", said)
+        self.varve("repair", "new", "--backups", "b")
+        with varve.open_log("new") as log:
+            self.assertEqual([payload for _, payload in log.records(0)], payloads)
+
+
 class RolledBackQueue(QueueTest):
     def setUp(self):
         super().setUp()

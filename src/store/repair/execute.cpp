@@ -8,8 +8,10 @@
 #include <vector>
 
 #include "base/ensure.hpp"
+#include "engine/backup/backup_name.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/survey.hpp"
+#include "io/join.hpp"
 #include "model/descriptor.hpp"
 #include "store/backup/compare_copies.hpp"
 #include "store/repair/repair_backups.hpp"
@@ -235,9 +237,16 @@ Result<void> run_steps(RepairSubject& store, RepairPlan& plan) {
   return {};
 }
 
+// A backup that the operator names is copied as it is, and its catalogue vouches for any damage.
+bool has_restored_unverified(const RepairSubject& store, const RepairReport& report) {
+  return !store.request.restore.empty() && !report.backups_used.empty() &&
+         io::split_path(report.backups_used.front()).parent.ends_with(model::k_unverified_suffix);
+}
+
 // Each method has read back what it wrote. This adds the files around the log, in their place.
 Result<void> check_result(const RepairSubject& store, RepairReport& report) {
-  auto found = examine_store(store.format, store.files, store.path, store.open, true);
+  const bool is_quick = !has_restored_unverified(store, report);
+  auto found = examine_store(store.format, store.files, store.path, store.open, is_quick);
   if (const auto watched = store.files.check(); !watched) {
     found = std::unexpected(watched.error());
   }

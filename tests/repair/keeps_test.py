@@ -224,6 +224,17 @@ class RolledBackQueue(QueueTest):
         self.varve("backup", "jobs", "--into", "b", "--keep-last", 1)
         self.assertEqual(len(list(Path("b").glob("jobs-*"))), 1)
 
+    def test_the_loss_is_not_reported_again_when_its_backup_expires(self):
+        def warning():
+            report = self.varve("backup", "jobs", "--into", "b", "--keep-last", 3, "--json")
+            return json.loads(report)["detail"].get("warning")
+
+        self.roll_back()
+        self.assertIn("has lost", warning())
+        self.varve(*self.advice(0), code=1)
+        self.assertEqual([warning() for _ in range(3)], [None] * 3)
+        self.assertFalse(self.backup.exists())
+
     def test_a_queue_that_was_created_again_does_too(self):
         shutil.rmtree("jobs")
         self.continue_queue()

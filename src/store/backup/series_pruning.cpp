@@ -296,6 +296,20 @@ class SeriesPruning {
     return text && io::read_up_to(**note, text->size()) == *text;
   }
 
+  // A repair may have brought back what the backup's successor lacks. This is the comparison that
+  // would end the hold at the next run; any other outcome leaves the loss as it was found.
+  void excuse_regained_records(std::size_t index, bool before_removal) {
+    BackupFacts& facts = facts_[index];
+    const BackupFacts as_found = facts;
+    facts.held = true;
+    const bool is_regained = compare(index, newest_, run_.history, before_removal).has_value() &&
+                             facts.succession == model::Succession::contained;
+    facts = as_found;
+    if (is_regained) {
+      facts.succession = model::Succession::contained;
+    }
+  }
+
   // `verified` are the earlier backups that are newer than this one, and may answer for it.
   Result<void> examine(std::size_t index, std::span<const std::string> verified, bool is_due,
                        bool precedes_loss) {
@@ -322,6 +336,9 @@ class SeriesPruning {
     // A backup that has rotted since its verification cannot answer for the one before it.
     for (const std::string& next : verified | std::views::reverse) {
       if (!facts.held && compare(index, next, recorded_history(next), before_removal)) {
+        if (facts.succession == model::Succession::lost) {
+          excuse_regained_records(index, before_removal);
+        }
         return {};
       }
     }

@@ -211,6 +211,15 @@ class RolledBackQueue(QueueTest):
         self.roll_back()
         self.check_joined(self.advice(2), {2, 7, 8})
 
+    def test_the_plan_names_other_policies_and_no_damage(self):
+        self.roll_back()
+        command = ("repair", "jobs", "--jobs-from", self.backup, "--list")
+        plan = self.varve(*command, code=2)
+        self.assertTrue(plan.startswith("jobs is intact. Plan: add the other jobs"), plan)
+        self.assertNotIn("policies", plan)
+        self.varve("job", "pause", "jobs", "q1")
+        self.assertIn("policies may differ", self.varve(*command, code=2))
+
     def test_a_new_job_with_the_id_of_one_that_has_run_is_held(self):
         self.roll_back(6)
         self.assertIn(job_id(6), self.varve(*self.advice(2)[:-1], "--list", code=2).split(

@@ -6,6 +6,7 @@
 
 #include "model/consequences.hpp"
 #include "tay/admin/affected_jobs.hpp"
+#include "tay/queue/policy_file.hpp"
 #include "tay/read/job_values.hpp"
 #include "tay/write/epoch_writer.hpp"
 
@@ -76,6 +77,18 @@ void state_joined_jobs(const BackupJobs& taken, Json::Array left, Json::Array sc
   }
 }
 
+// A pause or a limit that the rollback has undone is known only to the backup.
+void state_other_policies(const Snapshot& queue, const Snapshot& backup,
+                          std::vector<Consequence>& out) {
+  const auto own = read_policies(*queue.root);
+  const auto saved = read_policies(*backup.root);
+  if (!own || !saved || *own != *saved) {
+    out.push_back({"follow_up", model::Harm::none, model::Bound::exact, 1,
+                   "the backup's policies may differ, and are not taken; compare `varve job "
+                   "policy` of the two"});
+  }
+}
+
 }  // namespace
 
 Result<OtherJobs> join_other_jobs(io::FileSystem& files, const Snapshot& snapshot,
@@ -134,6 +147,7 @@ Result<OtherJobs> join_other_jobs(io::FileSystem& files, const Snapshot& snapsho
   state_joined_jobs(taken, std::move(left),
                     differing_schedules(saved.epoch.schedules(), found.epoch.schedules()),
                     out.consequences);
+  state_other_policies(snapshot, copy, out.consequences);
   return out;
 }
 

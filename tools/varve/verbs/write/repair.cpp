@@ -141,7 +141,10 @@ std::string summary_text(const Session& session, const RepairReport& report) {
 
 std::string plan_text(const Session& session, const RepairReport& plan) {
   std::string out;
-  if (plan.method != RepairMethod::none) {
+  if (plan.method != RepairMethod::none && session.has("jobs-from")) {
+    out += plan_line(session, fmt::format("{} is intact. Plan: add the other jobs of {}.",
+                                          plan.path, backup_words(plan)));
+  } else if (plan.method != RepairMethod::none) {
     if (plan.needs.harm && !session.has("backups") && !session.has("restore")) {
       out +=
           plan_line(session, "A backup may avoid this loss: if you have any, add --backups DIR.");

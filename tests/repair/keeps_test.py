@@ -138,6 +138,23 @@ class CutQueue(QueueTest):
             subprocess.run(["rm", "-r", *os.listdir()], check=True)
 
 
+class UnverifiedBackup(QueueTest):
+    def test_its_restore_names_the_damage_that_an_older_backup_then_fills(self):
+        payloads = [f"<{number}>".encode() for number in range(10)]
+        with varve.open_log("outbox") as log:
+            log.append_batch(payloads)
+        self.varve("backup", "outbox", "--into", "b")
+        (segment,) = Path("outbox").rglob("seg_*")
+        overwrite(segment, segment.read_bytes().index(b"<2>"), b"no")
+        self.varve("backup", "outbox", "--into", "b", code=2)
+        (backup,) = Path("b").glob("*.unverified")
+        said = self.varve("repair", "new", "--restore", backup, "--yes", code=1)
+        self.assertIn("for the fault that remains", said)
+        self.varve("repair", "new", "--backups", "b")
+        with varve.open_log("new") as log:
+            self.assertEqual([payload for _, payload in log.records(0)], payloads)
+
+
 class RolledBackQueue(QueueTest):
     def setUp(self):
         super().setUp()
@@ -194,6 +211,15 @@ class RolledBackQueue(QueueTest):
         self.roll_back()
         self.check_joined(self.advice(2), {2, 7, 8})
 
+    def test_the_plan_names_other_policies_and_no_damage(self):
+        self.roll_back()
+        command = ("repair", "jobs", "--jobs-from", self.backup, "--list")
+        plan = self.varve(*command, code=2)
+        self.assertTrue(plan.startswith("jobs is intact. Plan: add the other jobs"), plan)
+        self.assertNotIn("policies", plan)
+        self.varve("job", "pause", "jobs", "q1")
+        self.assertIn("policies may differ", self.varve(*command, code=2))
+
     def test_a_new_job_with_the_id_of_one_that_has_run_is_held(self):
         self.roll_back(6)
         self.assertIn(job_id(6), self.varve(*self.advice(2)[:-1], "--list", code=2).split(
@@ -206,6 +232,17 @@ class RolledBackQueue(QueueTest):
         self.check_joined(self.advice(0), {2, 7, 8})
         self.varve("backup", "jobs", "--into", "b", "--keep-last", 1)
         self.assertEqual(len(list(Path("b").glob("jobs-*"))), 1)
+
+    def test_the_loss_is_not_reported_again_when_its_backup_expires(self):
+        def warning():
+            report = self.varve("backup", "jobs", "--into", "b", "--keep-last", 3, "--json")
+            return json.loads(report)["detail"].get("warning")
+
+        self.roll_back()
+        self.assertIn("has lost", warning())
+        self.varve(*self.advice(0), code=1)
+        self.assertEqual([warning() for _ in range(3)], [None] * 3)
+        self.assertFalse(self.backup.exists())
 
     def test_a_queue_that_was_created_again_does_too(self):
         shutil.rmtree("jobs")

@@ -35,6 +35,17 @@ class Monitor(RepairTest):
                 self.assertTrue(kept.exists())
                 remove(*self.work.iterdir())
 
+    def test_frequent_backups_stop_warning_of_an_accepted_loss(self):
+        store, extents = self.backed_up("jss")
+        self.damage(store, extents[1])
+        self.repair(store, "--yes", expect=1)
+        for _ in range(2):
+            self.assertIn("is kept", self.varve("backup", store, *KEEP).stderr)
+        self.accept_gaps(store)
+        self.varve("backup", store, *KEEP)
+        self.assertNotIn("is kept", self.varve("backup", store, *KEEP).stderr)
+        self.assertIn("is kept", self.varve("backup", store, *KEEP[:4]).stderr)
+
     def test_a_closed_gap_excuses_no_other_loss(self):
         store, extents = self.backed_up("jss")
         self.damage(store, extents[1])

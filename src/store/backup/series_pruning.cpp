@@ -64,7 +64,8 @@ class SeriesPruning {
                                  marked.error().text() + ")");
         }
       }
-      if (const std::string why = why_kept(plan[i], facts_[i], surveyed_[i].error); !why.empty()) {
+      if (const std::string why = why_kept(plan[i], facts_[i], surveyed_[i].error);
+          !why.empty() && !is_settled(i, plan[i])) {
         out.warnings.push_back(fmt::format("{} is kept: {}", name, why));
       }
     }
@@ -390,6 +391,13 @@ class SeriesPruning {
                                   store_path(run_.files, newest_), run_.open_options()) == true;
   }
 
+  // Cron would mail the warning about an accepted loss every few minutes.
+  bool is_settled(std::size_t index, BackupFate fate) const {
+    const SeriesEntry& entry = run_.earlier[index];
+    return run_.series.keep_daily && entry.is_accepted && entry.held &&
+           (fate == BackupFate::last_copy || fate == BackupFate::before_replacement);
+  }
+
   // An empty text removes the note.
   Result<void> set_note(const std::string& name, std::string_view note,
                         std::string_view text) const {
@@ -441,9 +449,11 @@ class SeriesPruning {
     switch (fate == BackupFate::last_copy && !facts.verified ? BackupFate::before_replacement
                                                              : fate) {
       case BackupFate::in_use:
+        if (facts.use == BackupFacts::Use::of_another_store) {
+          return "it is of another store; rename it to keep it for good, or delete it";
+        }
         return facts.use == BackupFacts::Use::has_other_files ? "files were added to it"
-               : facts.use == BackupFacts::Use::written_to    ? "it was written to"
-                                                              : "it is of another store";
+                                                              : "it was written to";
       case BackupFate::unchecked:
         return "it could not be checked (" + error + ")";
       case BackupFate::last_intact:

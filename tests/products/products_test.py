@@ -85,7 +85,7 @@ class Products(unittest.TestCase):
         self.assertIn("2 b'debit 7'", self.demonstrate("log"))
 
     def test_documents_are_shown_and_repaired(self):
-        self.assertIn('"resolved":3', self.demonstrate("documents"))
+        self.assertIn("page-500 -o - && echo\n3\n", self.demonstrate("documents"))
 
     def test_the_queue_runs_a_task_and_repairs(self):
         self.assertIn("Hello, Ada\n", self.demonstrate("queue"))

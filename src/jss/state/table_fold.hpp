@@ -13,6 +13,7 @@
 #include <optional>
 
 #include "jss/read/key_mapper.hpp"
+#include "jss/read/select.hpp"
 #include "jss/state/active_accounts.hpp"
 #include "jss/state/batch_conversion.hpp"
 #include "jss/state/kept_rows.hpp"

@@ -380,10 +380,17 @@ class LiveTableScan final : private FindingSink {
     log.mapper = &conversion;
     FindingList repeated(0);  // the second scan meets the findings of the first
     FoldWatch watch(repeated);
-    VARVE_TRY(archive_.scan(log, conversion, watch));
+    // The first one may have stopped before damaged payloads. No later row may be delivered then,
+    // because a reader that has enough rows does not wait for the error.
+    const auto lacks_rows = [&] { return is_local_ && !log.partial && watch.refusal(); };
+    VARVE_TRY(scan_batches(archive_, log, watch, [&](const Batch& batch) -> Result<bool> {
+      if (lacks_rows()) {
+        return false;
+      }
+      return conversion.consume(batch);
+    }));
     wants_more_ = conversion.wants_more();
-    // The first one may have stopped before damaged payloads.
-    if (is_local_ && !log.partial && watch.refusal()) {
+    if (lacks_rows()) {
       return std::unexpected(*watch.refusal());
     }
     return {};

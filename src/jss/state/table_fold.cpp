@@ -68,8 +68,9 @@ Result<ScanSummary> TableFold::run(StoreView& archive, bool is_local, FindingSin
 void TableFold::begin(ScanRequest& log, const HiddenAccounts& hidden,
                       std::uint64_t last_sealed_seq) {
   std::erase(log.columns, "rev");
+  // `log` is never strict itself, so its scan would not ignore the option.
   if (const auto option = versions_.options.find(model::k_stops_early_option);
-      option != versions_.options.end() && !versions_.partial) {
+      option != versions_.options.end() && !versions_.partial && !versions_.strict) {
     log.options.insert(*option);
   }
   log.mapper = this;

@@ -312,6 +312,7 @@ class EarlyStop(unittest.TestCase):
                 events[n] = commit((n - 40) % 500, n - 40, LIKE, "delete")
         events[1500] = marker(6, "account", active=False, status="deleted")
         events[2500] = marker(9, "account", active=False, status="takendown")
+        cls.events = events
         cls.plain = archive(events, 1000, 1 << 30)
         cls.path = indexed(cls.plain)
 
@@ -343,12 +344,15 @@ class EarlyStop(unittest.TestCase):
         self.assertEqual(index.read_bytes(), index_of(segment, printed("cat", segment)))
         self.assertLess(cost_of(path, "sqlite", self.HOURS)[1], 0.2 * size_of(path))
 
-    def damaged(self, share):
-        """A copy with a flipped bit so far into its first block."""
-        path = indexed(self.plain)
+    def damaged(self, share, block=0, source=None):
+        """A copy with a flipped bit so far into that block."""
+        path = indexed(source or self.plain)
         segment = min(path.glob("*.jss"))
-        (frame_bytes,) = struct.unpack_from("<Q", segment.read_bytes(), 256)
-        flip(segment, 264 + int(share * frame_bytes))
+        start, frame_bytes = 256, 0
+        for _ in range(block + 1):
+            start += frame_bytes + 8
+            (frame_bytes,) = struct.unpack_from("<Q", segment.read_bytes(), start - 8)
+        flip(segment, start + int(share * frame_bytes))
         return path
 
     def test_damage_in_a_prefix_is_reported_as_without_an_index(self):
@@ -365,6 +369,25 @@ class EarlyStop(unittest.TestCase):
         run("verify", path, code=2)
         run("cat", "--payload", "none", path, code=2)
         run("export", path, "--columns", "seq", "-o", scratch() / "seqs.csv", code=2)
+
+    def test_a_strict_statement_meets_damage_in_the_payloads_of_a_live_table(self):
+        path, likes = self.damaged(0.9), "select count(*) from likes"
+        for engine in ENGINES:
+            with self.subTest(engine=engine):
+                self.assertEqual(sql(path, engine, likes), sql(self.plain, engine, likes))
+                run("sql", "--engine", engine, "--strict", path, likes, code=2)
+
+    def test_a_live_table_that_is_read_twice_has_no_row_after_damaged_payloads(self):
+        # Two of the six blocks fill the memory, so only the second pass reads the fifth's payloads.
+        # Without those, the 1,400th post would come from the sixth.
+        plain = archive(self.events, 500, 1 << 30)
+        path = self.damaged(0.9, block=4, source=plain)
+        words = ["--csv", "--threads", "1", "--max-memory", "1M"]
+        for ending in ("", "limit 1400", "limit 1 offset 1400"):
+            with self.subTest(ending):
+                posts = f"select seq, text from posts {ending}"
+                found = run("sql", *words, path, posts, code=2).stdout
+                self.assertTrue(run("sql", *words, plain, posts).stdout.startswith(found))
 
     def test_a_damaged_or_earlier_index_costs_only_time(self):
         for change in (lambda p: flip(min(p.glob("varve-index/*")), 70), with_earlier_index):

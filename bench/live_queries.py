@@ -103,11 +103,11 @@ class Questions:
         return ours
 
     def references(self, name: str, table: str, column: str, count: int, events: int) -> None:
-        """Of subjects that get `count` references within the middle `events` of the archive."""
+        """Of subjects that get about `count` references within the middle `events` of the archive."""
         first_seq = max(self.events - events, 0) // 2
         subjects = self.ask(f"select {column} from {table}_log where seq between {first_seq} and "
-                            f"{first_seq + events} group by 1 having count(*) = {count} "
-                            f"order by 1 limit {SAMPLES}").rows
+                            f"{first_seq + events} group by 1 "
+                            f"order by abs(count(*) - {count}), 1 limit {SAMPLES}").rows
         first, *others = (f"from {table} where {column} = '{subject}'" for [subject] in subjects)
         runs = [self.compare(name, f"select did {first}", table)]
         runs += [self.ask(f"select did {where}") for where in others]
@@ -123,9 +123,9 @@ class Questions:
 
     def followers(self) -> None:
         """In 10 million events, 95 % of the followed accounts get at most five followers, and
-        99.9 % at most 40. A popular one gets about a hundred, each in another block."""
+        99.9 % at most 40. A popular one gets a hundred, each in another block."""
         self.references("an account's followers", "follows", "subject_did", 5, self.events)
-        self.references("a popular account's followers", "follows", "subject_did", 3, TEN_MINUTES)
+        self.references("a popular account's followers", "follows", "subject_did", 100, self.events)
 
     def table(self) -> None:
         statement = "select count(subject_uri), max(subject_uri) from likes"

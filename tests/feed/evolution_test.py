@@ -191,7 +191,7 @@ class AnyDatabase:
         self.lexicon(OLD, {}, earlier / "2")
         self.ada.put(OLD, "a", {})
         said = self.feed("--also-valid", earlier)
-        self.assertIn("shows 3 again", said)
+        self.assertIn("shows 3 row(s) again", said)
         self.assertIn("1 of 5 records in play is invalid", said)
         self.assertEqual(self.values("select count(*) from active_org_example_alpha_play"), [1])
         query = "select count(*) from play where invalid is null"

@@ -291,7 +291,6 @@ const Registration k_repair({
         "is 1 after any other repair, and 2 if the store still needs one.",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"repair jobs --backups /mnt/backups", "repair it with the regular backups"},
-                 {"repair jobs --restore fetched/backups", "bring a lost store to a new machine"},
                  {"repair jobs --dry-run --list", "show the plan and the jobs that it affects"},
                  {"repair jobs --backups /mnt/backups --yes", "accept a loss without a question"}},
     .options = {{"backups", "DIR", "a directory of `backup --into`, or one backup"},

@@ -129,7 +129,11 @@ bool belongs_to_counting(std::string_view opcode) {
 
 void CountMapper::map(Batch& batch) const {
   batch.mapped = k_uncounted;
-  if (batch.rows == 0 || (uncounted_batches_ > 0 && uncounted_batches_-- > 0)) {
+  if (batch.rows == 0) {
+    return;
+  }
+  if (uncounted_batches_ > 0) {
+    --uncounted_batches_;
     return;
   }
   const std::vector<CountedRow> counts = count_rows(batch, columns_);

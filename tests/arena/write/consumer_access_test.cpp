@@ -111,7 +111,7 @@ TEST_F(ArenaSecondUser, KeepsItsAccessThroughASalvage) {
   ASSERT_TRUE(model::salvage_in_place(format(), files_, log_, {}, findings));
   EXPECT_EQ(accesses(), before);
   const RecordNumbers taken = take_as_mailer(100);
-  EXPECT_EQ(taken.end - taken.first, 9U);
+  EXPECT_EQ(taken.end - taken.first, 6U);  // it keeps its position
 }
 
 TEST_F(ArenaSecondUser, APlaceThatTheWriterMayNotReadIsAnObstacle) {

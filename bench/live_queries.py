@@ -103,7 +103,7 @@ class Questions:
         return ours
 
     def references(self, name: str, table: str, column: str, count: int, events: int) -> None:
-        """Of subjects that get about `count` references within the middle `events` of the archive."""
+        """Of subjects with about `count` references in the archive's middle `events`."""
         first_seq = max(self.events - events, 0) // 2
         subjects = self.ask(f"select {column} from {table}_log where seq between {first_seq} and "
                             f"{first_seq + events} group by 1 "

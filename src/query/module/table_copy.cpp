@@ -92,8 +92,10 @@ Result<void> TableCopy::build_index() {
   }
   const std::string key = equal + (plan_.direction != 0 ? "," + key_of(*shape_.order) : ranged);
   indexed_ = !key.empty();
-  return indexed_ ? database_.execute("create index i on t(" + key.substr(1) + ")")
-                  : Result<void>();
+  if (!indexed_) {
+    return {};
+  }
+  return database_.execute("create index i on t(" + key.substr(1) + ")");
 }
 
 Result<void> TableCopy::find(sqlite3_value** values) {

@@ -49,8 +49,10 @@ TEST(ExampleWorker, SurvivesBeingKilled) {
   for (int ms = 1; ms < 400; ms += 1 + ms / 8) {
     char after[16];
     std::snprintf(after, sizeof after, "0.%03d", ms);
-    const auto run = varve::test::run_command(
-        {"timeout", "-s", "KILL", after, worker, store, std::to_string(k_jobs)});
+    // Without --foreground, timeout kills itself too, and so may end before the worker's lock does.
+    const auto run =
+        varve::test::run_command({"timeout", "--foreground", "--preserve-status", "-s", "KILL",
+                                  after, worker, store, std::to_string(k_jobs)});
     const bool killed = run.exit_code == 137;
     ASSERT_TRUE(killed || run.exit_code == 0) << run.exit_code << ": " << run.err;
     kills += killed ? 1 : 0;

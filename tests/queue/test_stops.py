@@ -1,18 +1,20 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Stopping a job, learning why it failed, and retrying it."""
+import contextlib
 import json
 import os
 import signal
 import unittest
+import unittest.mock
 
 from application import NOTE, Application
 from served import PATIENCE_S, until
 
 # isort: split
-from varve.tasks import App, current_job
+from varve.tasks import App, _watch, current_job
 
 SHOP = NOTE + """
-import asyncio, ctypes, os, subprocess, time
+import asyncio, ctypes, os, subprocess, threading, time
 from varve.tasks import App, current_job
 app = App("jobs", start_server=False)
 
@@ -20,6 +22,46 @@ app = App("jobs", start_server=False)
 def runaway():
     note(subprocess.Popen(["sleep", "600"]).pid)
     ctypes.PyDLL(None).sleep(600)  # with the GIL
+
+def detach(name, script=""):
+    subprocess.Popen(["sh", "-c", f"{script}\\necho {name} $$ >>notes; exec sleep 600"],
+                     start_new_session=True)
+
+def detach_later(name, stays):
+    while not os.path.exists("began"):
+        time.sleep(0.02)
+    detach(name)
+    time.sleep(600 * stays)
+
+@app.task
+def leave_daemons(thread_stays):
+    detach("earlier", "until [ -e began ]; do sleep 0.02; done; "
+                      "sleep 600 & echo earlier-child $! >>notes")
+    threading.Thread(target=detach_later, args=["earlier-thread", thread_stays],
+                     daemon=True).start()
+
+@app.task
+def spread():
+    open("began", "w").close()
+    detach("own", "setsid sleep 600 & echo own-child $! >>notes; "
+                  "(sleep 600 & echo own-orphan $! >>notes)")
+    threading.Thread(target=detach_later, args=["own-thread", True], daemon=True).start()
+    time.sleep(600)
+
+@app.task(timeout=0.5, retries=100, backoff=0)
+def start_daemon():
+    if not os.path.getsize("notes"):  # a busy machine may need several attempts
+        daemon = subprocess.Popen(["sleep", "600"], start_new_session=True)
+        note(f"daemon {daemon.pid}")
+        time.sleep(600)
+
+@app.task
+def start_server():
+    other = App("other")
+    other.task(name="idle")(lambda: None).enqueue()
+    (client,) = other._clients.values()
+    note(client._server._process.pid)
+    time.sleep(600)
 
 @app.task
 def polite():
@@ -38,7 +80,7 @@ async def stubborn():
             pass
 
 def wait_for_printer(holds_gil):
-    (ctypes.PyDLL if holds_gil else ctypes.CDLL)(None).sleep(600 if holds_gil else 3)
+    (ctypes.PyDLL if holds_gil else ctypes.CDLL)(None).sleep(600)
 
 async def wait_for_mail():
     await asyncio.sleep(600)
@@ -62,12 +104,16 @@ def flaky():
 """
 
 
-def is_running(pid):
+def state_of(pid):
     try:
         with open(f"/proc/{pid}/stat") as stat:
-            return stat.read().rpartition(") ")[2][0] != "Z"
+            return stat.read().rpartition(") ")[2][0]
     except OSError:
-        return False
+        return "X"
+
+
+def is_running(pid):
+    return state_of(pid) not in "ZX"
 
 
 class Stops(Application):
@@ -99,6 +145,61 @@ class Stops(Application):
         self.assertEqual(worker.wait(PATIENCE_S), 0)
         self.assertRegex(self.log.read_text(), "INFO.*was killed, because its job was stopped")
         self.assertNotIn("ERROR", self.log.read_text())
+
+    def programs(self, count):
+        """The ids of the programs that the jobs have noted, by their names."""
+        def end(process):
+            with contextlib.suppress(ProcessLookupError):
+                signal.pidfd_send_signal(process, signal.SIGKILL)
+            os.close(process)
+
+        until(lambda: len(self.notes()) == count)
+        pids = {name: int(pid) for name, pid in map(str.split, self.notes())}
+        for pid in pids.values():
+            self.addCleanup(end, os.pidfd_open(pid))
+        return pids
+
+    def stop_job(self, handle):
+        self.assertTrue(handle.cancel(stop=True))
+        self.await_log("was killed, because its job was stopped")
+
+    def assert_spared(self, *pids):
+        """A process that has a fatal signal pending no longer obeys SIGSTOP."""
+        for pid in pids:
+            self.assertNotEqual(state_of(pid), "T")
+            os.kill(pid, signal.SIGSTOP)
+            self.assertEqual(until(lambda pid=pid: {state_of(pid)} & set("TZX")), {"T"})
+
+    def test_a_stop_ends_the_detached_programs_of_its_job_and_of_no_other(self):
+        self.worker("--processes", "1")
+        self.shop.leave_daemons.enqueue(True).result(PATIENCE_S)
+        handle = self.shop.spread.enqueue()
+        pids = self.programs(7)
+        self.stop_job(handle)
+        self.assert_spared(*(pid for name, pid in pids.items() if name.startswith("earlier")))
+        until(lambda: not any(is_running(pids[name]) for name in pids if name.startswith("own")))
+
+    def test_a_stop_spares_the_program_of_an_earlier_thread_that_has_ended(self):
+        self.worker("--processes", "1")
+        self.shop.leave_daemons.enqueue(False).result(PATIENCE_S)
+        handle = self.shop.spread.enqueue()
+        pids = self.programs(7)
+        self.stop_job(handle)
+        self.assert_spared(pids["earlier-thread"])
+
+    def test_a_timeout_spares_detached_programs(self):
+        self.worker("--processes", "1")
+        self.shop.start_daemon.enqueue().result(PATIENCE_S)
+        self.assert_spared(self.programs(1)["daemon"])
+
+    def test_a_stop_lets_a_temporary_server_end_by_itself(self):
+        self.worker("--processes", "1")
+        handle = self.shop.start_server.enqueue()
+        (server,) = until(self.notes)
+        self.assertTrue(os.path.exists("other.sock"))
+        self.stop_job(handle)
+        until(lambda: not is_running(server))
+        self.assertFalse(os.path.exists("other.sock"))  # which a killed server would leave
 
     def test_a_thread_is_said_to_continue_and_can_stop_itself(self):
         self.worker("--threads", "1")
@@ -165,6 +266,17 @@ class Stops(Application):
 
 
 class InMemory(unittest.TestCase):
+    def test_a_stack_that_comes_too_late_is_asked_for_again(self):
+        control, child = unittest.mock.Mock(), unittest.mock.Mock(_watch.Child)
+        slot = unittest.mock.Mock(is_async=False)
+        slot.seated.return_value = _watch.Seated("id", 5, 0xab)
+        child.dump.side_effect = ["", 'Thread 0xab:\n  File "shop.py", line 7 in hang\n']
+        watch = _watch.Watch(control)
+        for _ in range(3):
+            watch._sample(slot, child, 0, deadline=-1)
+        (call,) = control.explain.call_args_list
+        self.assertIn("in hang", call.kwargs["stack"])
+
     def test_a_long_message_leaves_the_frames(self):
         app = App("unused")
 

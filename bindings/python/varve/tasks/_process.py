@@ -16,7 +16,7 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import NoReturn
 
 from ._client import not_inherited, process_name
@@ -225,6 +225,14 @@ class Child:
             self._killed_because, self._kill_level = because, level
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(self._process.pid, signal.SIGKILL)
+
+    def stop_job(self, runs_job: Callable[[], bool]) -> None:
+        """Unlike a timeout, this also ends the job's programs that have left the group."""
+        assert self._process.pid is not None
+        offspring = self._slot.offspring
+        if not self._was_reported and (offspring is None
+                                       or offspring.kill(self._process.pid, runs_job)):
+            self.kill("its job was stopped", logging.INFO)
 
     def early_dump(self, deadline: float) -> str:
         """The stacks of its threads, which it writes shortly before a job's deadline if it can get

@@ -33,6 +33,7 @@ from ._client import RECONNECT_SECONDS, Connection, QueueError, accepted, frame
 from ._info import ENDED
 from ._leftovers import Leftovers, shared_numbers
 from ._log import log
+from ._offspring import Offspring
 from ._progress import Reporter
 from ._run import CurrentJob, Outcome, RevocableRunner, Runner, run
 from ._values import Message
@@ -192,6 +193,8 @@ class Slot:
         self._own_loop: asyncio.AbstractEventLoop | None = None
         self._connection: Connection | None = None  # while it needs start_heartbeats()
         self.leftovers = Leftovers()
+        # The jobs of a thread or of a loop share their process, and so its children.
+        self.offspring = Offspring() if crew.in_processes and not self.is_async else None
         self._lending = threading.Lock()  # guards the next two
         self._lends_leftovers = False  # to the heartbeat thread, while this one is inside a job
         self._released = 0  # the reports which that thread has sent meanwhile
@@ -374,6 +377,8 @@ class Slot:
         seconds = task._timeout_ms / 1000 + (CLEANUP_SECONDS if task._is_async else 0)
         for pause in self.crew.turn(self, self.seats[0], order["alone"], seconds):
             time.sleep(pause)
+        if self.offspring is not None:
+            self.offspring.begin_job()
         runner = self._runner()  # first, so that either it is revoked or the next line fails
         connection.send([self.start_report(self.seats[0], order, task)])
         revocation = _Revocation(connection, order["execution_id"])

@@ -3,7 +3,6 @@
 processes died, and ends those that are to be stopped."""
 from __future__ import annotations
 
-import logging
 import selectors
 import sys
 import time
@@ -51,9 +50,11 @@ class Watch:
             return
         if self._sampled.get(seat) == (run, is_late):
             return
-        self._sampled[seat] = run, is_late
         stack = _stack(dumped_frames(runner.dump() if is_late else dump, run.thread)
                        if isinstance(runner, Child) else _thread_frames(run.thread))
+        # A busy machine can delay a dump. Asking again for each seat of a loop would cost too much.
+        if stack or slot.is_async:
+            self._sampled[seat] = run, is_late
         if stack and slot.seated(seat) == run:
             self._control.explain(run.job_id, run.started_at, stack=stack)
 
@@ -70,7 +71,7 @@ class Watch:
             if not slot.is_blocked() and any(
                     other and other.job_id not in self._control.stops for other in others):
                 return
-        child.kill("its job was stopped", logging.INFO)
+        child.stop_job(lambda: slot.seated(seat) == run)
 
     def check(self, slot: Slot, runner: Any) -> None:
         """`runner` is the slot's thread or process, and is alive."""

@@ -117,7 +117,7 @@ SANITIZED_FOLDERS = {
     "kladde": Folder(10, ("test_kladde",), "include"),
     "tay": Folder(4, ("test_tay",)),
     "jss": Folder(4.5, ("test_jss",)),
-    "store": Folder(5, ("test_store",), "src/absent"),
+    "store": Folder(5, ("test_store",), "src/absent src/detect"),
     "backup": Folder(2.5, ("test_store",), "src/store/backup src/engine/backup"),
     "encoders": Folder(1, ("test_store",)),
     "exports": Folder(4, ("test_store", "test_life")),

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 varve_module(kladde_document HOTTEST
   FOLDERS codec read state write document
-  USES base io model base_sha256 engine_files kladde_types)
+  USES base io model base_sha256 engine_files detect kladde_types)
 
 # A document matches its types once, when it opens.
 varve_module(kladde_types WARM

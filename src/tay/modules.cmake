@@ -7,7 +7,7 @@ varve_module(tay HOTTEST
 # A job's time goes into its syncs, its socket and its worker.
 varve_module(tay_queue WARM
   FOLDERS queue
-  USES base io model engine engine_files engine_repair tay)
+  USES base io model engine engine_files engine_repair detect tay)
 
 varve_module(tay_admin COLD
   FOLDERS admin

@@ -11,7 +11,7 @@ CORE = ["base", "io", "model", "engine"]
 # From the bottom up. A folder of src/ may use those of lower layers and of its own.
 LAYERS = [
     *({name} for name in CORE),
-    FORMATS,
+    {*FORMATS, "detect"},
     {"http", "remote", "store"},
     {"encoders"},
     {"query"},
@@ -20,8 +20,9 @@ LAYERS = [
     {"feed"},
     {"absent"},
 ]
-# The folders above the formats that speak a format's protocol; the others go through the registry.
-FORMAT_USERS = {"remote", "mirror", "record", "feed", "serve", "explorer", "gateway", "absent"}
+# The folders that speak a format's protocol or recognise its stores; the others use the registry.
+FORMAT_USERS = {"remote", "mirror", "record", "feed", "serve", "explorer", "gateway"}
+FORMAT_USERS |= {"absent", "detect"}
 DECLARATION = re.compile(r"^varve_module\((\w+) \w+\s(.*?)\)", re.M | re.S)
 
 

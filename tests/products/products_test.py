@@ -204,6 +204,32 @@ class Products(unittest.TestCase):
             self.assertIn(f"a store of the product `{other}`", done.stderr)
         self.assertEqual(contents(self.work), before)
 
+    def test_the_python_module_names_the_store_that_is_in_its_way(self):
+        self.make_stores()
+        # These two have a file CURRENT, which each of the products could take for its own.
+        self.run_in("queue", WHOLE, "init", "--as", "queue", "queue.2")
+        script = "log = varve.open_log('log.2'); log.append(b'a'); log.truncate_from(0)"
+        self.run_in("log", sys.executable, "-B", "-c", f"import varve; {script}")
+        self.assertEqual(len(list(self.work.glob("*.2/CURRENT"))), 2)
+        before = contents(self.work)
+        calls = {
+            "log": ["open_log", "Log.open_or_create", "Log"],
+            "queue": ["JobStore.open_or_create", "JobStore"],
+        }
+        for own, names in calls.items():
+            paths = [path for path in [*FORMATS, "log.2", "queue.2"] if not path.startswith(own)]
+            cases = [(name, path) for name in names for path in paths]
+            script = "import varve\n" + "".join(
+                f"try: varve.{name}('{path}')\nexcept varve.Error as error: print(error)\n"
+                for name, path in cases
+            )
+            done = self.run_in(own, sys.executable, "-B", "-c", script)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            for (name, path), line in zip(cases, done.stdout.splitlines(), strict=True):
+                product = path.removesuffix(".2")
+                self.assertIn(f"{path}: this is a store of the product `{product}`", line, name)
+        self.assertEqual(contents(self.work), before)
+
     def test_the_python_module_names_the_product_to_add(self):
         self.make_stores()
         calls = {

@@ -2,11 +2,14 @@
 // What `init` reported as made is there after a power cut; a failed `init` leaves nothing.
 #include <gtest/gtest.h>
 
+#include <cerrno>
 #include <string>
 
 #include "tests/sim/crash.hpp"
 #include "varve/arena.hpp"
+#include "varve/kladde_document.hpp"
 #include "varve/store.hpp"
+#include "varve/tay.hpp"
 
 namespace varve {
 namespace {
@@ -104,6 +107,28 @@ TEST(Init, CreatesTheStandaloneLogThatAProgramCreates) {
     EXPECT_EQ(by_init.identity_of(path)->size_bytes, by_program.identity_of(path)->size_bytes)
         << path;
   }
+}
+
+TEST(Init, OpenOrCreateNamesTheStoreThatIsInItsWay) {
+  io::SimulatedFileSystem files;
+  for (const std::string name : {"arena", "kladde", "tay"}) {
+    ASSERT_TRUE(find_format(name)->init(files, "/" + name, {}));
+  }
+  const std::uint64_t before = files.hash();
+  const auto expect_named = [](const auto& opened, const std::string& product) {
+    ASSERT_FALSE(opened);
+    EXPECT_TRUE(opened.error().message.starts_with("this is a store of the product `" + product))
+        << opened.error().text();
+  };
+  expect_named(tay::JobStore::open_or_create(files, "/arena"), "log");
+  expect_named(tay::JobStore::open_or_create(files, "/kladde"), "documents");
+  expect_named(arena::Journal::open_or_create(files, "/tay"), "queue");
+  expect_named(arena::Journal::open_or_create(files, "/kladde"), "documents");
+  expect_named(kladde::Document<int>::open_or_create(files, "/arena"), "log");
+  expect_named(kladde::Document<int>::open_or_create(files, "/tay"), "queue");
+  EXPECT_EQ(tay::JobStore::open_or_create(files, "/arena").error().system_errno, EEXIST);
+  EXPECT_EQ(arena::Journal::open_or_create(files, "/tay").error().reason, "not-empty");
+  EXPECT_EQ(files.hash(), before);
 }
 
 TEST(Init, NeverRemovesAnExistingStoreWhenItFails) {

@@ -7,6 +7,7 @@
 #include "arena/log/record_index.hpp"
 #include "arena/read/side_files.hpp"
 #include "arena/write/create.hpp"
+#include "detect/other_store.hpp"
 
 namespace varve {
 
@@ -30,8 +31,12 @@ Result<LogNumbers> replayed_numbers(std::uint64_t from, LogNumbers now, const st
 Result<Log> Log::Impl::open(io::FileSystem& files, const std::string& path,
                             arena::JournalOptions options) {
   VARVE_TRY(require_log_path(path));
-  VARVE_TRY(arena::create_standalone_if_absent(files, path));
-  VARVE_ASSIGN(const arena::StoreMap map, arena::map_bare_log(files, path));
+  const auto find_or_create = [&]() -> Result<arena::StoreMap> {
+    VARVE_TRY(arena::create_standalone_if_absent(files, path));
+    return arena::map_bare_log(files, path);
+  };
+  VARVE_ASSIGN(const arena::StoreMap map,
+               detect::naming_other_store(files, path, detect::Product::log, find_or_create()));
   if (!map.is_bare()) {
     return fail(ErrorCode::invalid_argument, "not-bare",
                 "this is a store of Warm, not a log; write to it with arena::Journal, or with "

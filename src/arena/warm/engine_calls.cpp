@@ -8,6 +8,7 @@
 #include "arena/log/bare_reader.hpp"
 #include "arena/write/create.hpp"
 #include "arena/write/journal.hpp"
+#include "detect/other_store.hpp"
 #include "model/options.hpp"
 
 namespace varve::arena {
@@ -24,7 +25,7 @@ Result<std::unique_ptr<Journal>> open_journal(io::FileSystem& files, const std::
                                               const JournalOptions& options,
                                               const std::optional<Geometry>& geometry) {
   auto impl = std::make_unique<Journal::Impl>(files, path, options, geometry);
-  VARVE_TRY(impl->open());
+  VARVE_TRY(detect::naming_other_store(files, path, detect::Product::log, impl->open()));
   return Journal::Impl::journal_of(std::move(impl));
 }
 
@@ -36,7 +37,8 @@ Result<std::unique_ptr<Journal>> Journal::open(io::FileSystem& files, const std:
 Result<std::unique_ptr<Journal>> Journal::open_or_create(io::FileSystem& files,
                                                          const std::string& path,
                                                          const JournalOptions& options) {
-  VARVE_TRY(create_log_if_absent(files, path, options));
+  VARVE_TRY(detect::naming_other_store(files, path, detect::Product::log,
+                                       create_log_if_absent(files, path, options)));
   return open(files, path, options);
 }
 

@@ -2,6 +2,7 @@
 // Opens a document's file, and refuses one of another type. Opening for writing folds the journal,
 // so the type is compared before that.
 #include "base/text_coding.hpp"
+#include "detect/other_store.hpp"
 #include "kladde/document/heap.hpp"
 #include "kladde/document/types/type_match.hpp"
 #include "kladde/write/store_core.hpp"
@@ -132,7 +133,8 @@ Result<HeapPointer> probe_heap(io::FileSystem& files, const std::string& path,
                                const TypeTable& table, const StoreOptions& options) {
   VARVE_TRY(encode_type_table(table));
   const Fingerprint wanted = type_fingerprint(table);
-  VARVE_ASSIGN(const auto found, root_type_in(files, path));
+  VARVE_ASSIGN(const auto found, detect::naming_other_store(files, path, detect::Product::documents,
+                                                            root_type_in(files, path)));
   VARVE_TRY(check_root_type(found.value_or(wanted), wanted, path));
   const bool needs_names = has_namesakes(table);
   const auto choose = [&](Store& store) -> Result<TypeTable> {
@@ -148,7 +150,8 @@ Result<HeapPointer> probe_heap(io::FileSystem& files, const std::string& path,
       VARVE_TRY(choose(**snapshot));
     }
   }
-  return load_heap(files, path, options, choose);
+  return detect::naming_other_store(files, path, detect::Product::documents,
+                                    load_heap(files, path, options, choose));
 }
 
 Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,

@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "detect/other_store.hpp"
 #include "engine/files/inner_swap.hpp"
 #include "engine/replace/salvage_in_place.hpp"
 #include "tay/format.hpp"
@@ -164,7 +165,9 @@ Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const st
     VARVE_ASSIGN(original_path, replace_torn_store(files, path, options, candidate.error()));
     candidate = recover(files, path, recovery_options(options));
   }
-  VARVE_ASSIGN(JobEngine engine, start_engine(std::move(candidate), options));
+  VARVE_ASSIGN(JobEngine engine,
+               detect::naming_other_store(files, path, detect::Product::queue,
+                                          start_engine(std::move(candidate), options)));
   auto impl = std::make_unique<Impl>(std::move(engine), path, options);
   impl->original_path = std::move(original_path);
   VARVE_TRY(impl->begin());
@@ -188,7 +191,8 @@ Result<std::unique_ptr<JobStore>> JobStore::create(io::FileSystem& files, const 
     made.error().message +=
         "; open_or_create() opens an existing store, and finishes an interrupted creation";
   }
-  VARVE_ASSIGN(Ownership owner, std::move(made));
+  VARVE_ASSIGN(Ownership owner,
+               detect::naming_other_store(files, path, detect::Product::queue, std::move(made)));
   VARVE_ASSIGN(JobEngine engine,
                start_engine(recover(std::move(owner), recovery_options(options)), options));
   auto impl = std::make_unique<Impl>(std::move(engine), path, options);

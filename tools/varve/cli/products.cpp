@@ -89,11 +89,6 @@ std::string missing_products_text(std::span<const Format* const> formats) {
                      fmt::join(products, ", "));
 }
 
-std::string_view product_of(const Format& format) {
-  const auto* const found = std::ranges::find(k_products, format.name(), &Product::format);
-  return found != std::end(k_products) ? found->name : format.name();
-}
-
 std::vector<Example> examples_of(const Command& command, std::span<const Format* const> formats) {
   const auto missing = model::missing_products(formats);
   if (missing.empty()) {

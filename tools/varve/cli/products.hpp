@@ -18,9 +18,6 @@ Result<void> refuse_missing_command(std::string_view verb);
 // "this build lacks the products log, feed"; empty if it has all of them.
 std::string missing_products_text(std::span<const Format* const> formats);
 
-// The product that has this format, whether or not the program does.
-std::string_view product_of(const Format& format);
-
 // The command's examples that this program can run. One that applies to any store gets a neutral
 // name instead of that of a missing product's store.
 std::vector<Example> examples_of(const Command& command, std::span<const Format* const> formats);

@@ -13,11 +13,9 @@
 #include "base/mutex.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
-#include "cli/products.hpp"
 #include "gateway/job_gateway.hpp"
 #include "http/host_policy.hpp"
 #include "http/monitor.hpp"
-#include "store/open.hpp"
 #include "verbs/job/job_actions.hpp"
 #include "verbs/read/scan_verb.hpp"
 #include "verbs/service/listen_address.hpp"
@@ -136,17 +134,6 @@ bool has_stdin_ended() {
   return ::poll(&input, 1, 0) > 0;
 }
 
-// A server that may create its queue has not checked what is at the path.
-void name_store_in_the_way(const Session& session, const Target& target, Error& error) {
-  const auto found = store::locate(session.context().formats, session.context().files, target.path);
-  if (found && found->format != target.format && found->path == target.path) {
-    error.message = fmt::format(
-        "the directory is not empty: it is a store of the product `{}`, in the format {}; choose "
-        "another path for the queue",
-        product_of(*found->format), found->format->name());
-  }
-}
-
 }  // namespace
 
 Result<int> serve_jobs(Session& session, const Target& target, const model::JobQueueFormat& queue) {
@@ -231,11 +218,7 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
   if (session.has("create")) {
     request.options.emplace("create", "");
   }
-  auto served = queue.serve_jobs(session.context().files, target.path, service, request);
-  if (!served && served.error().system_errno == EEXIST) {
-    name_store_in_the_way(session, target, served.error());
-  }
-  VARVE_TRY(std::move(served));
+  VARVE_TRY(queue.serve_jobs(session.context().files, target.path, service, request));
   return k_done;
 }
 

@@ -11,13 +11,15 @@ import unittest
 
 import aged_stores
 import contents
+import places
 from manual_test import GUIDE, commands
 from programs import PATIENCE_S, VARVE, Service, lines
 
 NEW_USER = 4321
 
 
-@unittest.skipUnless(shutil.which("restic") and shutil.which("rclone"), "needs restic and rclone")
+@unittest.skipUnless(shutil.which("restic") and places.has_s3_server(),
+                     "needs restic, and an rclone with `serve s3`")
 class Offsite(unittest.TestCase):
     def setUp(self):
         self.work = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()

@@ -102,9 +102,13 @@ def web(spot):
         keep_events(spot, lambda day: day == TODAY - 1)
 
 
-def bucket(spot):
+def has_s3_server():
     # Debian 12's rclone answers this with the help of `serve`, and exits with 0.
-    if "--auth-key" not in subprocess.getoutput("rclone serve s3 --help"):
+    return "--auth-key" in subprocess.getoutput("rclone serve s3 --help")
+
+
+def bucket(spot):
+    if not has_s3_server():
         raise Absent("there is no rclone with `serve s3`")
     # rclone hashes the whole file for the ETag of each request, and a log's files are large.
     url = rclone(spot, "s3", "--auth-key", "reader,secret-key", "--etag-hash",

@@ -22,9 +22,13 @@ from shell import Shell, in_background, is_complete
 from terminal import Failure, answers_in
 
 SYSTEM_PYTHON = "/usr/bin/python3"  # the oracles need Debian's modules
-# Only a missing library (73) skips a block; any other failure of DuckDB must show.
-SERVES_S3 = "rclone serve s3 --help 2>&1 | grep -e --auth-key"
-HAS_DUCKDB = "varve sql archive --engine duckdb 'select 1'; [ $? != 73 ]"
+# For the needs that a program's presence does not satisfy.
+PROBES = {
+    "curl": "curl --json '{}' --version",
+    # Only a missing library (73) skips a block; any other failure of DuckDB must show.
+    "libduckdb": "varve sql archive --engine duckdb 'select 1'; [ $? != 73 ]",
+    "rclone": "rclone serve s3 --help 2>&1 | grep -e --auth-key",
+}
 
 
 def make_sample(root, directory):
@@ -116,7 +120,7 @@ class PageRun:
         for name in needs:
             module = shlex.join([self.options.python, "-c", f"import {name}"])
             test = module if block.language == "python" else f"command -v {name} || {module}"
-            test = {"libduckdb": HAS_DUCKDB, "rclone": SERVES_S3}.get(name, test)
+            test = PROBES.get(name, test)
             if not (any((path / f"{name}.so").exists() for path in self.options.path)
                     or self.shell.run(test)[0] == 0):
                 self.skip(block, name)

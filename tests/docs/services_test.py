@@ -10,7 +10,6 @@ import os
 import pathlib
 import re
 import shlex
-import shutil
 import sqlite3
 import subprocess
 import sys
@@ -151,7 +150,8 @@ class Services(unittest.TestCase):
                 self.assertIn("mounted", self.shell(command.replace(store, "jobs"), code=66))
                 self.assertEqual(list(self.home.iterdir()), [])
 
-    @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd is not installed")
+    @unittest.skipIf(subprocess.getstatusoutput("systemd-analyze condition AssertPathExists=/")[0],
+                     "needs a systemd-analyze that can test a condition here")
     def test_the_assertions_of_the_units_hold_once_the_pages_are_followed(self):
         guards = [guard.replace("/var/lib", str(self.home))
                   for text, _ in units() for guard in re.findall(r"^Assert.*", text, re.M)]

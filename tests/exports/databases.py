@@ -15,7 +15,20 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-INITDB = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=None)
+MIN_POSTGRES = 12  # the oldest that the feed can use through a pooler
+
+
+def newest_initdb(home: pathlib.Path) -> pathlib.Path | None:
+    """An upgraded system keeps its earlier servers, and "9.6" sorts after "15"."""
+    found = {
+        int(version): path
+        for path in home.glob("*/bin/initdb")
+        if (version := path.parts[-3]).isdecimal() and int(version) >= MIN_POSTGRES
+    }
+    return found[max(found)] if found else None
+
+
+INITDB = newest_initdb(pathlib.Path("/usr/lib/postgresql"))
 PGBOUNCER = shutil.which("pgbouncer", path=os.environ["PATH"] + ":/usr/sbin")
 for _name in [name for name in os.environ if name.startswith("PG")]:
     del os.environ[_name]  # they could name another server

@@ -46,8 +46,16 @@ def note(text):
 """
 
 
+def is_installed(module):
+    try:
+        return importlib.util.find_spec(module) is not None
+    except ModuleNotFoundError:  # its package is absent too
+        return False
+
+
 def needs(*modules):
-    missing = [name for name in modules if not importlib.util.find_spec(name)]
+    """Each is a name, or alternatives such as "a or b"."""
+    missing = [names for names in modules if not any(map(is_installed, names.split(" or ")))]
     return unittest.skipIf(missing, f"needs {', '.join(missing)}; tests/queue/web installs them")
 
 

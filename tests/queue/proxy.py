@@ -7,6 +7,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "docs"))
@@ -16,12 +17,22 @@ GUIDE, GUIDE_HOST, GUIDE_PORT = "docs/guide/queue.md", "jobs.example.org", "9483
 SYSTEM_PATH = os.environ["PATH"] + ":/usr/sbin"
 NGINX = shutil.which("nginx", path=SYSTEM_PATH)
 MODULE = pathlib.Path("/usr/lib/nginx/modules/ngx_stream_module.so")
-MISSING = None if NGINX and MODULE.exists() else "needs nginx and libnginx-mod-stream"
 # One process, which a signal can stop, and which needs no other user.
 PREAMBLE = f"""load_module {MODULE};
 daemon off; master_process off; pid nginx.pid; error_log nginx.log info;
 events {{}}
 """
+
+
+def loads_module() -> bool:
+    """An nginx refuses the module of another build, and has the option -e only from 1.19.5 on."""
+    with tempfile.TemporaryDirectory() as home:
+        pathlib.Path(home, "nginx.conf").write_text(PREAMBLE + "stream {}\n")
+        command = [str(NGINX), "-t", "-p", home, "-e", "nginx.log", "-c", f"{home}/nginx.conf"]
+        return subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+
+MISSING = None if NGINX and loads_module() else "needs nginx with its libnginx-mod-stream"
 
 
 def create_certificates(directory: pathlib.Path, host: str) -> None:

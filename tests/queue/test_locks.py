@@ -220,7 +220,7 @@ class Locks(Application):
         self.assertIn("pass a reference", client.ask(
             "enqueue", task="w", args={"text": "x" * 530_000})["error"]["message"])
 
-    @needs("django")
+    @needs("django.tasks or django_tasks")
     def test_django_has_the_same_options_and_resets_the_language(self):
         self.write("shop.py", SITE)
         self.python("-c", "import shop, django.core.management as commands\n"

@@ -199,6 +199,7 @@ class Remote(Application):
         worker = self.worker()
         self.await_note("began")
         self.server.kill()
+        self.server.wait()
         worker.terminate()
         self.write("gate", "")
         self.await_note("ended")
@@ -211,6 +212,7 @@ class Remote(Application):
         worker = self.worker()
         self.await_note("began")
         self.server.kill()
+        self.server.wait()
         worker.terminate()
         self.write("gate", "")
         self.await_log(f"whatever their results here: {job.id}")
@@ -285,7 +287,7 @@ class Remote(Application):
                 old.send("hello_ok", serves_tasks=True, offers_tasks=True, takes_heartbeats=True)
                 self.assertIn("is from Varve 0.6 or earlier", complaint.result())
 
-    @needs("django")
+    @needs("django.tasks")
     def test_django(self):
         self.write("web.py", NOTE + DJANGO.replace("URL", self.proxy.url))
         self.script("-c", "import web; web.double.enqueue(21)")

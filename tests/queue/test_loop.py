@@ -174,6 +174,7 @@ class Loop(Application):
             worker = self.worker("--async-jobs", "5")
             until(lambda turn=turn: self.notes() == {"crash": turn, "innocent": turn})
             worker.kill()
+            worker.wait()
         self.write("go", "")
         self.write("end", "")
         self.assertEqual(self.worker("--async-jobs", "5").wait(PATIENCE_S), 1)

@@ -155,7 +155,7 @@ class Sessions(Application):
         self.serve()
         for command in served:
             self.varve(*command)
-        app = self.shop.app
+        app = self.load("TIMEOUT = 120" + SHOP).app  # also for the worker
         self.assertLessEqual(app.job(late.id).info().expires_at, latest_expiry)
         self.assertTrue(app.job(late.id).cancel())
         self.worker("--processes", "1")

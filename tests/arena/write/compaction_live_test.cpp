@@ -149,7 +149,8 @@ TEST(ArenaCompactionLive, NothingAcknowledgedIsLostAndTheStateStays) {
     }
     threads.emplace_back([&] { read(path, progress, reads); });
     const auto end = std::chrono::steady_clock::now() + running_time();
-    while (!progress.stop && std::chrono::steady_clock::now() < end) {
+    // On a busy machine, the writers may not get to append during a compaction in that time.
+    while (!progress.stop && (std::chrono::steady_clock::now() < end || carried == 0)) {
       const auto done = journal->compact();
       if (!done || !done->warning.empty()) {
         progress.fail("compact: " + (done ? done->warning : done.error().text()));

@@ -288,5 +288,79 @@ TEST_F(ReplacedDocument, ACopyFromEarlierInTheJournalIs) {
 }
 TEST_F(ReplacedDocument, AWipeIs) { EXPECT_TRUE(keeps_backup_after({})); }
 
+// As `cp` does, this keeps the file and its creation time.
+void overwrite_in_place(WrittenStore& store, const base::Bytes& bytes) {
+  const auto file = done(store.disk.open_file(store.k_path, io::OpenMode::read_write));
+  done(file->truncate(0));
+  done(file->write_at(bytes, 0));
+}
+
+TEST_F(ReplacedDocument, NewerRecordsInTheJournalHideNoOverwrite) {
+  overwrite_in_place(store_, older_);
+  store_.open();
+  store_.write(20);
+  store_.back_up();
+  EXPECT_TRUE(store_.exists(backup_));
+}
+
+TEST_F(ReplacedDocument, NorDoThoseOfTheNewerHeader) {
+  overwrite_in_place(store_, older_);
+  store_.open();
+  store_.write(20);
+  store_.tidy_up();
+  store_.back_up();
+  EXPECT_TRUE(store_.exists(backup_));
+}
+
+TEST(BackupsOfADocument, AFlagThatAnOlderCopyHasTooShowsNoMove) {
+  WrittenStore store("kladde");
+  store.series = {"/b", 1};
+  const auto run_program = [&store](std::uint64_t entries) {
+    done(store.book->root().put("state", "running"));
+    store.write(entries);
+    store.tidy_up();
+    done(store.book->root().put("state", "stopped"));
+    store.close();
+  };
+  run_program(10);
+  const base::Bytes older = done(store.disk.get(store.k_path));
+  store.open();
+  run_program(2);
+  const std::string backup = store.back_up();
+  done(store.disk.erase(store.k_path));
+  done(store.disk.put(store.k_path, older));
+  for (int run = 0; run < 3; ++run) {
+    store.open();
+    run_program(1);
+  }
+  store.back_up();
+  EXPECT_TRUE(store.exists(backup));
+}
+
+TEST(BackupsOfADocument, AnEndedHoldDoesNotReturnWhenItsBackupExpires) {
+  WrittenStore store("kladde");
+  store.series = {"/b", 4};
+  const auto add_entry = [&store] {
+    store.open();
+    store.write(1);
+    store.close();
+    return done(store.disk.get(store.k_path));
+  };
+  store.close();
+  const base::Bytes older = add_entry();
+  const base::Bytes newer = add_entry();
+  const std::string backup = store.back_up();
+  overwrite_in_place(store, older);
+  store.back_up();
+  ASSERT_THAT(store.warning, HasSubstr("has lost"));
+  overwrite_in_place(store, newer);
+  for (int run = 0; run < 4; ++run) {
+    store.back_up();
+    EXPECT_EQ(store.warning, "") << run;
+    add_entry();
+  }
+  EXPECT_FALSE(store.exists(backup));
+}
+
 }  // namespace
 }  // namespace varve::test

@@ -225,6 +225,22 @@ Result<model::Succession> compare_flushes(const CopyHistory& then, const CopyHis
   return descends ? model::Succession::contained : model::Succession::undecided;
 }
 
+// A flush folds the whole journal, so each later header counts every record of `then`. Newer
+// records may already have made up for the lost ones in the journal or the other header.
+bool has_folded_fewer(const CopyHistory& then, const CopyHistory& now) {
+  for (unsigned index = 0; index < k_slot_count; ++index) {
+    const Slot& slot = now.slots.slot[index];
+    if (!slot.valid() || slot.header.epoch <= then.epoch) {
+      continue;
+    }
+    const RecordCount folded = decode_record_count(slot, now.slots.bytes[index]);
+    if (folded.since_epoch == then.count.since_epoch && folded.records < then.count.records) {
+      return true;
+    }
+  }
+  return false;
+}
+
 Result<model::Succession> compare_histories(const CopyHistory& then, const CopyHistory& now,
                                             const std::vector<bool>* differs = nullptr) {
   using enum model::Succession;
@@ -240,7 +256,8 @@ Result<model::Succession> compare_histories(const CopyHistory& then, const CopyH
     return undecided;
   }
   if (flushes == lost || now.epoch < then.epoch || (now.epoch == then.epoch && !is_journal_kept) ||
-      (now.count.since_epoch == then.count.since_epoch && now.count.records < then.count.records)) {
+      (now.count.since_epoch == then.count.since_epoch && now.count.records < then.count.records) ||
+      has_folded_fewer(then, now)) {
     return lost;
   }
   if (flushes == contained && is_journal_kept &&

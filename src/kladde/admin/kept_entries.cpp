@@ -114,7 +114,7 @@ Result<bool> compare_entries(const io::File& earlier, const io::File& later, Loa
       break;
     }
   }
-  return changed == 0 || witnesses != 0;
+  return changed == 0 || witnesses >= k_enough_witnesses;
 }
 
 }  // namespace

@@ -5,7 +5,7 @@
 //   1. Undo the earlier copy's last changes, ever more of them. If the later copy shows one of them
 //      as not made, it may be of an older state.
 //   2. It continues the earlier copy if it has all of its entries unchanged.
-//   3. Otherwise it must have most of them, and the values that those last changes wrote.
+//   3. Otherwise it must have most of them, and several values that those last changes wrote.
 #pragma once
 
 #include "engine/backup/succession.hpp"

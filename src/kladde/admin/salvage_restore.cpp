@@ -64,8 +64,9 @@ Result<SavedValue> read_saved_value(io::FileSystem& files, const std::string& pa
                      header.stored_crc == world->slots.slot[world->slot].stored_crc};
   if (world->header.epoch <= own.world.header.epoch) {
     // The counts must not depend on whether the names fit in memory.
-    out.undone = name_changes(source, own, salvaged, {pages, *world, state}, out.digests)
-                     .value_or(Json::Array());
+    if (auto names = name_changes(source, own, salvaged, {pages, *world, state}, out.digests)) {
+      out.undone = *std::move(names);
+    }
   }
   return out;
 }

@@ -297,20 +297,6 @@ class SeriesPruning {
     return text && io::read_up_to(**note, text->size()) == *text;
   }
 
-  // A repair may have brought back what the backup's successor lacks. This is the comparison that
-  // would end the hold at the next run; any other outcome leaves the loss as it was found.
-  void excuse_regained_records(std::size_t index, bool before_removal) {
-    BackupFacts& facts = facts_[index];
-    const BackupFacts as_found = facts;
-    facts.held = true;
-    const bool is_regained = compare(index, newest_, run_.history, before_removal).has_value() &&
-                             facts.succession == model::Succession::contained;
-    facts = as_found;
-    if (is_regained) {
-      facts.succession = model::Succession::contained;
-    }
-  }
-
   // `verified` are the earlier backups that are newer than this one, and may answer for it.
   Result<void> examine(std::size_t index, std::span<const std::string> verified, bool is_due,
                        bool precedes_loss) {
@@ -337,9 +323,6 @@ class SeriesPruning {
     // A backup that has rotted since its verification cannot answer for the one before it.
     for (const std::string& next : verified | std::views::reverse) {
       if (!facts.held && compare(index, next, recorded_history(next), before_removal)) {
-        if (facts.succession == model::Succession::lost) {
-          excuse_regained_records(index, before_removal);
-        }
         return {};
       }
     }
@@ -412,6 +395,17 @@ class SeriesPruning {
     return top->sync();
   }
 
+  // Whether this run's comparison has to stand in for the one before the backup's removal.
+  bool has_lasting_check(std::size_t index, bool stays_held) const {
+    // The store has its records again, but its successor still lacks them, and by then a drop or a
+    // flush may hide that they have returned.
+    if (run_.earlier[index].held && !stays_held) {
+      return true;
+    }
+    // Across the backups that are removed meanwhile, a move would look like a loss.
+    return run_.series.keep_daily && surveyed_[index].is_compared && is_superseded(facts_[index]);
+  }
+
   Result<void> update_notes(std::size_t index, BackupFate fate) const {
     const SeriesEntry& entry = run_.earlier[index];
     const bool held = is_held(fate, facts_[index]);
@@ -420,17 +414,15 @@ class SeriesPruning {
     if (entry.is_accepted && !stays_accepted) {
       VARVE_TRY(set_note(entry.name, k_accepted_name, ""));
     }
+    if (fate != BackupFate::remove && has_lasting_check(index, held)) {
+      VARVE_ASSIGN(const std::string text, checked_text(entry.name));
+      VARVE_TRY(set_note(entry.name, k_checked_name, text));
+    }
     if (held != entry.held) {
       VARVE_TRY(set_note(entry.name, k_hold_name, held ? k_hold_text : ""));
     }
     if (held && !stays_accepted && is_loss_accepted(entry.name)) {
       VARVE_TRY(set_note(entry.name, k_accepted_name, k_accepted_text));
-    }
-    // Across the backups that are removed meanwhile, a move would look like a loss.
-    if (run_.series.keep_daily && fate != BackupFate::remove && surveyed_[index].is_compared &&
-        is_superseded(facts_[index])) {
-      VARVE_ASSIGN(const std::string text, checked_text(entry.name));
-      VARVE_TRY(set_note(entry.name, k_checked_name, text));
     }
     return {};
   }

@@ -98,6 +98,19 @@ class Backup(StoreTest):
         self.varve("backup", "s", "-o", "tuesday")
         self.assertFalse(killed.exists())
 
+    def test_an_empty_staging_directory_is_cleared_unless_its_run_may_be_starting(self) -> None:
+        self.make("jss", self.work / "s", 1)
+        names = ("bare", "with-lock", "of-a-salvage", "starting")
+        left = {name: self.work / f"b/.{name}.varve-partial-0123456789ab" for name in names}
+        for path in left.values():
+            path.mkdir(parents=True)
+        (left["with-lock"] / "~lock").touch()
+        (left["of-a-salvage"] / "store").touch()
+        for name in names[:3]:
+            os.utime(left[name], (1, 1))
+        self.varve("backup", "s", "--into", "b")
+        self.assertEqual([name for name in names if left[name].exists()], list(names[2:]))
+
 
 class Restore(StoreTest):
     @unittest.skipUnless(PRIVILEGED, "needs root")

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "engine/files/staging_directory.hpp"
 
+#include <algorithm>
 #include <cerrno>
+#include <cstdint>
 #include <utility>
 #include <vector>
 
@@ -52,6 +54,21 @@ void remove_abandoned(io::Directory& parent, const std::string& target) {
   }
 }
 
+// A run that was killed before it had staged anything, or after it had published that, leaves at
+// most the lock. A run that is starting looks the same until it has the lock, so only a directory
+// that is much older than the last change to its parent counts.
+bool is_empty_leftover(const io::Directory& parent, const io::Directory& staging) {
+  constexpr std::int64_t k_min_age_ns = 60'000'000'000;
+  const auto entries = staging.list();
+  const auto is_lock = [](const auto& entry) { return entry.name == k_staging_lock_name; };
+  if (!entries || !std::ranges::all_of(*entries, is_lock)) {
+    return false;
+  }
+  const auto own = staging.identity();
+  const auto around = parent.identity();
+  return own && around && own->modified_ns < around->modified_ns - k_min_age_ns;
+}
+
 void stop_watching(bool& watched) {
   if (std::exchange(watched, false)) {
     g_staging_watcher(nullptr);
@@ -89,7 +106,9 @@ std::vector<std::string> StagingDirectory::clear_abandoned_with(io::FileSystem& 
       continue;
     }
     if (const auto staging = (*home)->open_directory(entry.name)) {
-      if (!(*staging)->identity_of(content) || !release_if_abandoned(**home, entry.name, {})) {
+      const bool is_wanted =
+          (*staging)->identity_of(content).has_value() || is_empty_leftover(**home, **staging);
+      if (!is_wanted || !release_if_abandoned(**home, entry.name, {})) {
         continue;
       }
       remove_tree(**home, entry.name);

@@ -194,6 +194,7 @@ class RolledBackQueue(QueueTest):
         before = self.states()
         plan = json.loads(self.varve(*command[:-1], "--json", code=2))
         self.assertEqual(self.states(), before)
+        self.assertEqual(plan["verdict"], "clean")
         self.assertIn(["report"], [one.get("items") for one in plan["consequences"]])
         self.assertIn(f"Held: {len(held)} jobs", self.varve(*command, code=1))
         self.assertEqual(set(self.states("--held")), held)
@@ -204,12 +205,13 @@ class RolledBackQueue(QueueTest):
             self.assertEqual(queue.find(job_id(7)).args, {"to": "<7>"})
             self.assertIsNone(queue.start_next("q7"))
             self.run_job(queue, 9)
-        for again in (command, ["repair", "jobs", "--backups", "b"]):
-            self.assertIn("is healthy. Nothing", self.varve(*again))
+        self.varve("job", "release", "jobs", job_id(4))
+        self.assertIn("differs in 1 schedule", self.varve(*command))
+        self.assertIn("is healthy. Nothing", self.varve("repair", "jobs", "--backups", "b"))
 
     def test_it_keeps_the_jobs_of_both(self):
         self.roll_back()
-        self.check_joined(self.advice(2), {2, 7, 8})
+        self.check_joined(self.advice(2), {2, 4, 7, 8})
 
     def test_the_plan_names_other_policies_and_no_damage(self):
         self.roll_back()
@@ -218,18 +220,41 @@ class RolledBackQueue(QueueTest):
         self.assertTrue(plan.startswith("jobs is intact. Plan: add the other jobs"), plan)
         self.assertNotIn("policies", plan)
         self.varve("job", "pause", "jobs", "q1")
-        self.assertIn("policies may differ", self.varve(*command, code=2))
+        self.assertIn("q1: paused is true, and false in the backup", self.varve(*command, code=2))
+
+    def test_an_edited_schedule_is_named_although_no_job_is_missing(self):
+        command = ("repair", "jobs", "--jobs-from", self.backup)
+        self.assertIn("is healthy. Nothing", self.varve(*command))
+        with self.open() as queue:
+            queue.schedule("report", "report", cron="0 9 1 1 *")
+        self.assertIn("differs in 1 schedule", self.varve(*command))
+
+    def test_a_job_that_the_backup_has_forgotten_is_held(self):
+        with self.open() as queue:
+            self.insert(queue, [11])
+        shutil.copytree("jobs", "later")
+        with self.open() as queue:
+            self.insert(queue, [12])
+        long_ago = {"at": 1001, "execution_token": None, "expected_revision": 1,
+                    "job_id": job_id(11)}
+        subprocess.run([VARVE, "append", "jobs"], text=True, capture_output=True, check=True,
+                       input=json.dumps({"type": "cancelled", "event": long_ago}))
+        self.varve("compact", "jobs", "--retention", "1h")
+        self.assertNotIn(11, self.states())
+        self.varve("backup", "jobs", "-o", "compacted")
+        self.varve("repair", "later", "--jobs-from", "compacted", "--yes", code=1)
+        self.assertIn(job_id(11), self.varve("job", "list", "later", "--held", "--json"))
 
     def test_a_new_job_with_the_id_of_one_that_has_run_is_held(self):
         self.roll_back(6)
         self.assertIn(job_id(6), self.varve(*self.advice(2)[:-1], "--list", code=2).split(
             "only the backup keeps")[1])
-        self.check_joined(self.advice(2), {2, 6, 7, 8})
+        self.check_joined(self.advice(2), {2, 4, 6, 7, 8})
 
     def test_it_does_so_after_further_backups_and_then_keeps_none_for_the_loss(self):
         self.roll_back()
         self.varve("backup", "jobs", "--into", "b", "--keep-last", 1)
-        self.check_joined(self.advice(0), {2, 7, 8})
+        self.check_joined(self.advice(0), {2, 4, 7, 8})
         self.varve("backup", "jobs", "--into", "b", "--keep-last", 1)
         self.assertEqual(len(list(Path("b").glob("jobs-*"))), 1)
 

@@ -75,7 +75,7 @@ class Gatherer {
     if (store_.request.options.contains(k_jobs_from_option)) {
       VARVE_TRY(plan_joined_jobs(store_, plan_));
       now_.method = plan_.report.method;
-      now_.verdict = plan_.joins_jobs ? Verdict::damaged : Verdict::clean;
+      now_.verdict = Verdict::clean;  // any other queue is refused
       return {};
     }
     now_.is_backup_named = !store_.request.restore.empty();

@@ -47,13 +47,14 @@ Result<void> plan_joined_jobs(RepairSubject& store, RepairPlan& plan) {
   VARVE_ASSIGN(StoreBackup backup, backup_at(store.format, store.files, store.path, copy));
   store.backups = {std::move(backup)};
   VARVE_ASSIGN(model::SalvageTrial trial, try_joining(store, copy));
+  // They also name what no repair takes, so they matter even if no job changes.
+  plan.report.consequences = trial.report.consequences;
   if (!changes_jobs(trial)) {
     return {};
   }
   plan.joins_jobs = true;
   plan.report.method = RepairMethod::fill;
   plan.report.needs.harm = true;
-  plan.report.consequences = trial.report.consequences;
   plan.trial = std::move(trial);
   plan.use_backup(store.backups.front());
   plan.passed_over.push_back(

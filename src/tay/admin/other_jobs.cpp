@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/admin/other_jobs.hpp"
 
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 
 #include "model/consequences.hpp"
 #include "tay/admin/affected_jobs.hpp"
-#include "tay/queue/policy_file.hpp"
+#include "tay/admin/restored_policies.hpp"
 #include "tay/read/job_values.hpp"
 #include "tay/write/epoch_writer.hpp"
 
@@ -39,13 +42,37 @@ void forget_job(const Id& id, Examination& found) {
   }
 }
 
-// The ids of the backup's schedules that are active in only one of the two.
+// The queue's unfinished jobs from before the backup. The lost history had them too, so it may have
+// run them, also if the backup shows them as waiting, or no longer has them.
+std::vector<std::uint32_t> jobs_of_both_histories(const Snapshot& queue, const Examination& found,
+                                                  const Snapshot& backup,
+                                                  const Examination& saved) {
+  const auto& manifest = backup.v2->manifest;
+  if (!manifest || manifest->store_id != queue.v2->manifest->store_id) {
+    return {};
+  }
+  std::uint64_t last_ms = manifest->captured_at;  // only that compaction has removed any jobs
+  for (std::size_t index = 0; index < saved.jobs.size(); ++index) {
+    last_ms = std::max(last_ms, saved.jobs.jobs()[index].inserted_at);
+  }
+  std::vector<std::uint32_t> indexes;
+  for (const std::uint32_t index : found.jobs.sorted()) {
+    const Job& job = found.jobs.jobs()[index];
+    if (!is_terminal(job.state) && job.inserted_at <= last_ms) {
+      indexes.push_back(index);
+    }
+  }
+  return indexes;
+}
+
+// The ids of the backup's schedules that are active in only one of the two, or in another form.
 Json::Array differing_schedules(const Schedules& saved, const Schedules& own) {
   Json::Array ids;
   for (const auto& [id, schedule] : saved) {
     const auto same = own.find(id);
-    if ((schedule.cancelled_at == k_nil) !=
-        (same != own.end() && same->second.cancelled_at == k_nil)) {
+    const bool was_active = schedule.cancelled_at == k_nil;
+    const bool is_active = same != own.end() && same->second.cancelled_at == k_nil;
+    if (was_active != is_active || (is_active && same->second.definition != schedule.definition)) {
       ids.emplace_back(id);
     }
   }
@@ -80,12 +107,22 @@ void state_joined_jobs(const BackupJobs& taken, Json::Array left, Json::Array sc
 // A pause or a limit that the rollback has undone is known only to the backup.
 void state_other_policies(const Snapshot& queue, const Snapshot& backup,
                           std::vector<Consequence>& out) {
-  const auto own = read_policies(*queue.root);
-  const auto saved = read_policies(*backup.root);
-  if (!own || !saved || *own != *saved) {
-    out.push_back({"follow_up", model::Harm::none, model::Bound::exact, 1,
-                   "the backup's policies may differ, and are not taken; compare `varve job "
-                   "policy` of the two"});
+  Json::Array settings;
+  for (const model::IntentChange& change : intent_rules().compare(*backup.root, *queue.root)) {
+    if (change.kind == model::IntentChange::Kind::policies_unknown) {
+      out.push_back({"follow_up", model::Harm::none, model::Bound::exact, 1,
+                     "the backup's policies cannot be compared, and are not taken; check `varve "
+                     "job policy`"});
+      return;
+    }
+    settings.emplace_back(fmt::format("{}: {} is {}, and {} in the backup", change.name,
+                                      change.setting, change.now.text(), change.restored.text()));
+  }
+  if (const std::uint64_t count = settings.size(); count != 0) {
+    out.push_back({"follow_up", model::Harm::none, model::Bound::exact, count,
+                   "the backup's policies differ in " + model::count_of(count, "setting") +
+                       ", which --list names; set those that you want with `varve job policy`",
+                   std::move(settings)});
   }
 }
 
@@ -131,6 +168,18 @@ Result<OtherJobs> join_other_jobs(io::FileSystem& files, const Snapshot& snapsho
       wanted.push_back(index);
       if (!is_terminal(job.state)) {
         hold(job, saved.jobs);
+      }
+    }
+  }
+  // Without a job to take, nothing shows a rollback.
+  if (!wanted.empty()) {
+    for (const std::uint32_t index : jobs_of_both_histories(snapshot, found, copy, saved)) {
+      const Job& job = found.jobs.jobs()[index];
+      const Job* const other = saved.jobs.find(job.id);
+      const bool is_replaced =
+          other != nullptr && joining_of(*other, &job, *snapshot.v2->manifest) == Joining::take;
+      if (!is_replaced && !is_on_hold(out.holds, job)) {
+        hold(job, found.jobs);
       }
     }
   }

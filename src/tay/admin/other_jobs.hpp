@@ -10,7 +10,8 @@
 //   is any other                                                      its own
 //
 // A job from the backup may have run after the backup was made, so it is held unless it has ended.
-// A schedule cannot be held, so none is taken.
+// So is each job that the queue already had at that time, if the backup supplies any.
+// Schedules and policies may have been removed on purpose, so the differences are only named.
 #pragma once
 
 #include <string>

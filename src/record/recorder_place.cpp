@@ -19,6 +19,12 @@ namespace varve::serve {
 
 namespace {
 
+// No download has such a row, so the log was live by this time.
+bool is_live_row(const jss::Event& row, std::int64_t place_us) {
+  return row.witnessed_at <= place_us &&
+         (is_replacement(row.kind) || is_kind(row.kind, jss::Kind::identity));
+}
+
 // Whether a log's download had not ended at this time. `sample` visits its rows from a time on.
 Result<bool> precedes_download(
     std::int64_t place_us, std::int64_t margin_us,
@@ -33,7 +39,7 @@ Result<bool> precedes_download(
     unsigned rows = 0;
     VARVE_TRY(sample(place_us - back_us, [&](const jss::Event& row) {
       const bool is_earlier = row.witnessed_at <= place_us;
-      is_live = is_earlier && (is_replacement(row.kind) || is_kind(row.kind, jss::Kind::identity));
+      is_live = is_live_row(row, place_us);
       // A server may start a time cursor earlier (section 19.2).
       return !is_live && (row.witnessed_at < place_us - back_us || signs.add(row) ||
                           (is_earlier && ++rows < k_max_earlier_rows));
@@ -83,11 +89,13 @@ Flow<> Recorder::probe_place(SourceArchive* source) {
     return judge_place();
   }
   std::optional<bool> may_be_start;  // judged by the first row from that time on
+  bool was_live = false;
   const auto sample = [&](std::int64_t time_us, const Subscriber::Visitor& visit) -> Result<void> {
     const auto watch = [&](const jss::Event& row) {
       if (!may_be_start.has_value() && row.witnessed_at >= place.time_us) {
         may_be_start = row.seq == 1 || (may_be_downloaded(row) && is_old_record(row));
       }
+      was_live = was_live || is_live_row(row, place.time_us);
       return visit(row);
     };
     if (source == nullptr) {
@@ -105,7 +113,7 @@ Flow<> Recorder::probe_place(SourceArchive* source) {
   if (may_be_start.has_value()) {
     place.probed.insert(replay);  // a log that is still empty may yet begin later
   }
-  if (precedes || may_be_start == true) {
+  if (precedes || (may_be_start == true && !was_live)) {
     VARVE_TRY(examine_log(source));
   }
   return judge_place(precedes && attempt_.is_other_log);

@@ -418,7 +418,7 @@ Result<void> Recorder::record_gap(const Hole& hole) {
     remedy = "";  // the order for this gap reports what is left to do
   } else if (!options_.accounts) {
     remedy = hole.is_unwitnessed
-                 ? "; " + unwitnessed_advice(options_)
+                 ? "; " + unwitnessed_advice(options_, host().spares)
                  : "; `record --refetch gaps` repairs the records from a server that has them";
   } else if (hole.is_unwitnessed) {
     VARVE_TRY(history_.refetch_all());

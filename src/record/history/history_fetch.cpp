@@ -292,10 +292,11 @@ Result<HistoryFetch::Coverage> HistoryFetch::judge_gaps(Source& source) {
 // Not an I/O error, which would count as transient.
 Error HistoryFetch::unwitnessed(std::int64_t since_us) const {
   return fail(ErrorCode::unsupported, model::k_gap_reason,
-              fmt::format("the server has witnessed only the events since {}, and knows no earlier "
-                          "deletion or takedown{}",
-                          time_in_words(since_us),
-                          options_.accounts ? "" : "; " + unwitnessed_advice(options_)),
+              fmt::format(
+                  "the server has witnessed only the events since {}, and knows no earlier "
+                  "deletion or takedown{}",
+                  time_in_words(since_us),
+                  options_.accounts ? "" : "; " + unwitnessed_advice(options_, terms_.spares)),
               server_.address().server.archive_url())
       .error();
 }

@@ -50,6 +50,7 @@ class HistoryFetch {
     // Otherwise it is read only to replace rows that came from it.
     bool takes_bootstrap = true;
     std::optional<std::int64_t> live_since_us = {};  // if the recording began with the next event
+    std::vector<std::string> spares = {};            // the command's other servers, for the advice
   };
 
   // The references outlive the object.

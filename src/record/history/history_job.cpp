@@ -117,6 +117,7 @@ Result<void> HistoryKeeper::start_download(const RecordHost& host) {
   // An order for an open gap is repeated, and a snapshot would never close it.
   terms.takes_bootstrap = !job.ordered_until_us && (!job.only_gaps || has_past);
   terms.live_since_us = began_live(note) && !has_past ? note.from_time_us : std::nullopt;
+  terms.spares = host.spares;
   job.download.emplace(world_, *job.server, options_, std::move(terms));
   VARVE_ASSIGN(job.task, world_.repeat([&job] { job.fetch(); }));
   return {};

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/history/history_spans.hpp"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 
 #include "jss/format.hpp"
@@ -162,7 +165,8 @@ bool wants_all_records(const jss::RecordNote& note, const RecordOptions& options
   return note.from_seq.value_or(UINT64_MAX) <= 1 || begins_with_history || note.refetches_all();
 }
 
-std::string unwitnessed_advice(const RecordOptions& options) {
+std::string unwitnessed_advice(const RecordOptions& options,
+                               const std::vector<std::string>& spares) {
   bool has_accounts = !options.did_file.empty();
   bool has_collections = false;
   bool has_unlisted = false;
@@ -180,10 +184,15 @@ std::string unwitnessed_advice(const RecordOptions& options) {
     advice = is_feed ? "pass --history" : "pass --history-from accounts --refetch all";
     advice += " to ask the accounts' servers, or ";
   }
-  // Of several servers, only the one that is being recorded is asked.
   advice += "run the command once with an older server as its only address and --switch-source";
+  advice += is_feed ? " --catch-up" : " --refetch gaps --catch-up";
+  // No spare is asked. Its own outage may have caused the gap, and its log would not show that.
+  if (!spares.empty()) {
+    advice +=
+        fmt::format("; {} will do if it was running throughout the gap", fmt::join(spares, " or "));
+  }
   advice += is_feed ? "; to give up, run it once with --accept-gaps --catch-up"
-                    : " --refetch gaps; to give up, accept the loss with `varve gaps`";
+                    : "; to give up, accept the loss with `varve gaps`";
   return advice;
 }
 

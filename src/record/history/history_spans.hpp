@@ -59,7 +59,9 @@ bool began_live(const jss::RecordNote& note);
 // Whether the user has asked for all earlier records, in a way that needs a server's bootstrap.
 bool wants_all_records(const jss::RecordNote& note, const RecordOptions& options);
 // What the user of this command can do about a gap that the server has not witnessed.
-std::string unwitnessed_advice(const RecordOptions& options);
+// `spares`: the command's other servers.
+std::string unwitnessed_advice(const RecordOptions& options,
+                               const std::vector<std::string>& spares);
 
 // Whether the archive has a gap, or has lost its first segments. A reader may then have records of
 // which no row is left.

@@ -22,8 +22,13 @@ Result<void> HostPool::add(StreamAddress address, RemoteOptions remote) {
     return {};
   }
   remote.pacer = make_pacer(remote);
-  hosts_.push_back(
-      {Subscriber(world_, std::move(address), std::move(remote), options_), std::move(name)});
+  std::vector<std::string> spares;
+  for (RecordHost& other : hosts_) {
+    spares.push_back(other.name);
+    other.spares.push_back(name);
+  }
+  hosts_.push_back({Subscriber(world_, std::move(address), std::move(remote), options_),
+                    std::move(name), std::move(spares)});
   return hosts_.back().subscriber.load_dictionary();
 }
 

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <tuple>
+#include <vector>
 
 #include "record/history/server_log.hpp"
 #include "record/stream/subscriber.hpp"
@@ -15,7 +16,8 @@ namespace varve::serve {
 // Times are steady ones, except `resumes_us`.
 struct RecordHost {
   Subscriber subscriber;
-  std::string name;  // its base address
+  std::string name;                      // its base address
+  std::vector<std::string> spares = {};  // the names of the other hosts
   bool has_listed_archive = false;
   unsigned broken_messages = 0;  // that could not be decompressed, since its last row
 

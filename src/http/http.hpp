@@ -101,6 +101,11 @@ struct WebSocketRoute {
   std::function<std::variant<HttpResponse, WebSocketSession>(const HttpRequest&)> accept;
   // Chosen if the client offers it; empty: none.
   std::string subprotocol;
+  // May be null. Called after `accept`, and adds to the answer that upgrades the connection.
+  std::function<void(HttpResponse&)> add_headers = {};
 };
+
+// In that answer of `varve serve`: the lowest seq that its log has not used. Jetstream has none.
+inline constexpr const char* k_next_seq_header = "Varve-Next-Seq";
 
 }  // namespace varve::serve

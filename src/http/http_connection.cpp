@@ -213,9 +213,12 @@ HttpConnection::Step HttpConnection::upgrade(HttpHead& head, const Route& route)
   if (const auto* refused = std::get_if<HttpResponse>(&accepted)) {
     return refuse(*refused, route.path);
   }
-  const HttpResponse answer = web_socket_answer(request, route.socket.subprotocol);
+  HttpResponse answer = web_socket_answer(request, route.socket.subprotocol);
   if (answer.status != 101) {
     return refuse(answer, route.path);
+  }
+  if (route.socket.add_headers) {
+    route.socket.add_headers(answer);
   }
   forget(head);
   const std::uint64_t before = socket_.bytes_sent();

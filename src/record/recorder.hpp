@@ -85,6 +85,17 @@ class Recorder {
     std::int64_t began_us = 0;
   };
 
+  // Where the host's log ended when a connection began.
+  struct StatedEnd {
+    enum class Stage : std::uint8_t {
+      ahead,
+      probed,   // in vain, since the connection's last event
+      reached,  // no wanted event before it is left
+    };
+    std::uint64_t next_seq = 0;
+    Stage stage = Stage::ahead;
+  };
+
   // Times are steady ones, except `opened_at_us`.
   struct Connection {
     std::optional<std::uint64_t> cursor;
@@ -96,6 +107,8 @@ class Recorder {
     bool caught_up = false;  // it has had a recent event, or a pause
     bool probed_end = false;
     bool saved_filter = false;
+    // Only for `catch_up`, and only if the host states it.
+    std::optional<StatedEnd> stated_end;
     std::optional<RowMark> live_event;  // one that the host sent after the connection began
     std::optional<std::int64_t> live_probed_us;  // when it was last asked for one
     bool is_live = false;                        // it has delivered all that preceded that event
@@ -152,7 +165,9 @@ class Recorder {
   Flow<> find_live_event();
   Flow<> watch_live_end(const RowMark& event);
   Flow<> watch_live_end(const SilenceFacts& facts);
-  Flow<bool> skips_only_filtered_events();
+  Flow<bool> skips_only_filtered_events(std::optional<std::uint64_t> end_seq);
+  Flow<> watch_stated_end(const SilenceFacts& facts);
+  bool is_at_stated_end() const;
   bool has_caught_up() const;
 
   Flow<> backfill();

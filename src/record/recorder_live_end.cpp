@@ -4,6 +4,10 @@
 // Nothing marks the end of a replay, a busy stream never pauses, and a server's times may lag. So a
 // second connection, without cursor or filter, takes one live event. The stream has caught up once
 // it has passed that event, or pauses with nothing wanted before it.
+//
+// On an idle server, each of those steps is a wait. `varve serve` therefore states where its log
+// ends, which spares a run that stops there both the live event and the pause.
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <utility>
@@ -44,6 +48,13 @@ Flow<> Recorder::watch_live_end(const RowMark& event) {
     connection_.is_live = true;  // it began there
     return {};
   }
+  if (std::optional<StatedEnd>& end = connection_.stated_end) {
+    connection_.is_live = event.seq >= end->next_seq;
+    if (end->stage == StatedEnd::Stage::probed) {
+      end->stage = StatedEnd::Stage::ahead;
+    }
+    return {};
+  }
   VARVE_TRY(find_live_event());
   connection_.active_us = world_.steady_us();  // the stream was not read during the probe
   if (const std::optional<RowMark>& live = connection_.live_event) {
@@ -53,10 +64,11 @@ Flow<> Recorder::watch_live_end(const RowMark& event) {
   return {};
 }
 
-// A filtered stream is also silent while the server searches its log.
-Flow<bool> Recorder::skips_only_filtered_events() {
+// A filtered stream is also silent while the server searches its log. The events from `end_seq` on
+// do not count. Without it the server is idle, so the search ends with a silence.
+Flow<bool> Recorder::skips_only_filtered_events(std::optional<std::uint64_t> end_seq) {
   const std::uint64_t seq = position_.seq().value_or(0);
-  const std::uint64_t live_seq = connection_.live_event ? connection_.live_event->seq : UINT64_MAX;
+  const std::uint64_t live_seq = end_seq.value_or(UINT64_MAX);
   // Until the first wanted event, the cursor is a time, which no event need follow.
   const bool is_by_time = seq == 0 && !position_.has_rows() && position_.overlap() == nullptr &&
                           connection_.cursor >= k_min_time_cursor;
@@ -73,14 +85,15 @@ Flow<bool> Recorder::skips_only_filtered_events() {
                 (event.seq != 0 && event.seq < first_seq + k_max_skipped_seqs &&
                  !filter_.rows().wants(event.kind, event.did, event.collection));
     if (is_at_end && !is_recorded && event.seq < live_seq) {
-      unwanted_until_us = clamped_time(event.witnessed_at);
+      // One time in the future would make the next rewind skip everything before it.
+      unwanted_until_us = std::min(clamped_time(event.witnessed_at), connection_.opened_at_us);
     }
-    return is_at_end && event.seq < live_seq;
+    return is_at_end && event.seq < live_seq - 1;
   };
   const std::optional<std::uint64_t> cursor = is_by_time ? connection_.cursor : std::optional(seq);
   VARVE_ASSIGN(const bool has_stopped,
                host().subscriber.sample(cursor, k_anchor_wait_us, is_skipped));
-  if (!is_at_end || (!has_stopped && connection_.live_event)) {
+  if (!is_at_end || (!has_stopped && end_seq)) {
     return false;
   }
   // A visit to another server may end before vouch(). Unless the note says how far it has read, the
@@ -92,20 +105,42 @@ Flow<bool> Recorder::skips_only_filtered_events() {
   return true;
 }
 
+// During any pause, however short. If it fails, the usual waits decide.
+Flow<> Recorder::watch_stated_end(const SilenceFacts& facts) {
+  std::optional<StatedEnd>& end = connection_.stated_end;
+  if (!end || end->stage != StatedEnd::Stage::ahead || !facts.is_checked || facts.is_seeking) {
+    return {};
+  }
+  const std::optional<std::uint64_t> seq = position_.seq();
+  bool is_reached = !connection_.cursor || (seq && *seq + 1 == end->next_seq);
+  if (!is_reached && facts.is_filtered && seq && *seq < end->next_seq &&
+      end->next_seq - *seq <= k_max_skipped_seqs) {
+    VARVE_ASSIGN(is_reached, skips_only_filtered_events(end->next_seq));
+  }
+  end->stage = is_reached ? StatedEnd::Stage::reached : StatedEnd::Stage::probed;
+  return {};
+}
+
+bool Recorder::is_at_stated_end() const {
+  return connection_.stated_end && connection_.stated_end->stage == StatedEnd::Stage::reached;
+}
+
 // During a pause of a stream that is known to continue the archive.
 Flow<> Recorder::watch_live_end(const SilenceFacts& facts) {
   if (connection_.is_live || !needs_live_end()) {
     return {};
   }
-  if (!connection_.cursor || (facts.is_filtered && facts.is_long)) {
-    connection_.is_live = true;  // it began there, or the replay has had its time
+  if (!connection_.cursor || is_at_stated_end() || (facts.is_filtered && facts.is_long)) {
+    connection_.is_live = true;  // it is known to be there, or the replay has had its time
     return {};
   }
   VARVE_TRY(find_live_event());
   if (!facts.is_filtered) {
     connection_.is_live = !connection_.live_event;  // otherwise this connection has stalled
   } else if (!std::exchange(connection_.probed_rest, true)) {
-    VARVE_ASSIGN(connection_.is_live, skips_only_filtered_events());
+    const std::optional<RowMark>& live = connection_.live_event;
+    VARVE_ASSIGN(connection_.is_live,
+                 skips_only_filtered_events(live ? std::optional(live->seq) : std::nullopt));
   }
   return {};
 }

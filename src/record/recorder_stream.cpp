@@ -52,6 +52,9 @@ Flow<> Recorder::stream() {
   if (messages->server_time_us) {
     archive_.saw_server_time(connection_.opened_at_us);
   }
+  if (options_.catch_up && messages->next_seq) {
+    connection_.stated_end = StatedEnd{*messages->next_seq};
+  }
   if (!connection_.cursor) {
     // The server's time has only seconds, so it serves only where the local one is wrong.
     VARVE_TRY(position_.start_live(
@@ -296,7 +299,8 @@ SilenceFacts Recorder::silence_facts(std::int64_t quiet_us) const {
 Flow<> Recorder::take_silence() {
   const std::int64_t quiet_us = world_.steady_us() - connection_.active_us;
   const SilenceFacts facts = silence_facts(quiet_us);
-  if (!facts.is_idle && !facts.is_long && quiet_us < k_anchor_wait_us) {
+  VARVE_TRY(watch_stated_end(facts));
+  if (!facts.is_idle && !facts.is_long && quiet_us < k_anchor_wait_us && !is_at_stated_end()) {
     return {};
   }
   switch (judge_silence(facts)) {

@@ -52,6 +52,9 @@ WebSocketRoute StreamService::route(StreamVersion version, std::string path) {
   out.max_message_bytes = v2 ? k_max_v2_message_bytes : k_max_options_bytes;
   out.subprotocol = v2 ? "xrpc.v1.json" : "";
   out.accept = [this, version](const HttpRequest& request) { return accept(version, request); };
+  out.add_headers = [this](HttpResponse& answer) {
+    answer.headers.emplace_back(k_next_seq_header, std::to_string(tail_.next_seq()));
+  };
   return out;
 }
 

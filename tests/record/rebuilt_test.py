@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "accounts"))
-from history_test import Network, did, download, log, row, time_us, write  # noqa: E402
+from history_test import DAY, Network, did, download, log, row, time_us, write  # noqa: E402
 from mock_network import Network as Accounts  # noqa: E402
 from recording import Proxy, varve  # noqa: E402
 from refetch_test import Gateway, live  # noqa: E402
@@ -46,9 +46,9 @@ class Rebuilt(Network):
     def gaps(self):
         return re.findall(r"(?m)^[0-9a-f]{16} +(\w+)", varve("gaps", self.copy).stdout)
 
-    def feed(self, *options, code=0):
-        run = varve("feed", self.address.url, "--table", "posts", "-o", self.database, "--archive",
-                    self.copy, "--catch-up", "--json", *options, code=code)
+    def feed(self, *options, code=0, urls=()):
+        run = varve("feed", *(urls or [self.address.url]), "--table", "posts", "-o", self.database,
+                    "--archive", self.copy, "--catch-up", "--json", *options, code=code)
         return json.loads(run.stdout) | {"log": run.stderr}
 
     def sql(self, text):
@@ -86,6 +86,27 @@ class Feeds(Rebuilt):
         self.rebuild("old", [noise(900), *FIRST, row(1, 1010, 2000, "delete")])
         self.assertEqual(self.feed("--switch-source")["open_gaps"], 0)
         self.assertEqual(self.authors(), [did(n) for n in (0, 2, 4)])
+
+    def test_the_advice_names_a_spare_which_then_closes_the_gap(self):
+        self.rebuild("second", download(range(10, 14), 3000))
+        spare = self.host("old", [noise(900), *FIRST, row(1, 1010, 2000, "delete")], LATER).url
+        both = self.address.url, spare
+        self.feed("--switch-source")  # a spare that answers would have prevented the gap
+        report = self.feed(urls=both)
+        self.check_is_open(report)
+        self.assertIn(f"its only address and --switch-source --catch-up; {spare} will do if it was "
+                      "running throughout the gap", report["log"])
+        self.assertEqual(self.feed("--switch-source", urls=[spare])["open_gaps"], 0)
+        self.assertEqual((self.feed(urls=both)["open_gaps"], self.gaps()), (0, ["refetched"]))
+        self.assertEqual(self.authors(), [did(n) for n in (0, 2, 4)])
+
+    def test_one_time_in_the_future_does_not_make_the_next_server_skip_events(self):
+        write(self.directory / "first", [noise(20_000 + DAY)])
+        self.feed("--switch-source")
+        fresh = row(4, 5000) | {"witnessed_at": time.time_ns() // 1000}
+        self.rebuild("second", [noise(890), noise(900), *FIRST], [fresh])
+        self.feed("--switch-source")
+        self.assertEqual(self.authors(), [did(n) for n in (0, 1, 2, 4)])
 
     def test_a_quiet_feed_returns_from_the_older_server_without_a_gap(self):
         self.rebuild("second", download(range(10, 14), 3000), [noise(4000)])
@@ -139,6 +160,17 @@ class Recordings(Rebuilt):
         self.switch("--refetch", "gaps")
         self.assertEqual(self.gaps(), ["refetched"])
         self.assertEqual(live(self.copy, "--did", did(1)), {})
+
+    def test_the_advice_names_a_spare(self):
+        self.begin()
+        self.rebuild("second", download(range(10, 14), 3000))
+        self.switch("--allow-gap")
+        spare = self.host("old", [noise(900), *FIRST, row(1, 1010, 2000, "delete")], LATER).url
+        advised = "--switch-source --refetch gaps --catch-up"
+        self.assertIn(f"{advised}; {spare} will do",
+                      self.record(self.address.url, spare, *advised.split())["log"])
+        self.record(spare, *advised.split())
+        self.assertEqual((self.gaps(), live(self.copy, "--did", did(1))), (["refetched"], {}))
 
     def test_starting_over_lists_the_gap_too(self):
         self.begin()
@@ -208,6 +240,16 @@ class Recordings(Rebuilt):
         self.assertEqual(self.gaps(), [])
         # The rewind, and a sample at the time of the last row.
         self.assertEqual(["subscribe" in head for head in asked], [True, True])
+
+    def test_an_old_key_after_live_rows_asks_for_no_segment(self):
+        self.begin()
+        asked = []
+        late = row(5, 10, 1020)
+        old = self.host("second", [noise(900)], [*FIRST[:2], noise(1015), late, FIRST[2], *LATER])
+        gateway = self.listen(Gateway(old.port, lambda head, _: asked.append(head)))
+        self.record(gateway.url, "--switch-source", "--limit", 5)
+        self.assertEqual((self.gaps(), [head for head in asked if "subscribe" not in head]),
+                         ([], []))
 
     def test_a_quiet_filter_does_not_hide_that_the_log_begins_later(self):
         self.begin("--collection", POST)

@@ -15,7 +15,7 @@ from typing import Any
 
 from history_test import DAY, IDLE, LIKE, Network, did, log, marker, resync, row, time_us, write
 from recording import VARVE, Listener, Proxy, segments, varve
-from unattended_test import POST
+from unattended_test import POST, Host, commit
 
 Row = dict[str, Any]
 HOUR = 3600
@@ -450,6 +450,27 @@ class Refetches(Network):
     def test_catching_up_ends_on_an_idle_server(self) -> None:
         self.record(self.host("source", [row(0, 10)], [row(1, 20)]).url, "--from", 1, "--catch-up")
         self.check()
+
+    def test_catching_up_asks_for_no_live_event_if_the_server_states_its_end(self) -> None:
+        port = self.host("source", [row(0, 10), row(1, 20)], [row(0, 30), row(1, 40)]).port
+        asked = list[str]()
+        url = self.listen(Gateway(port, lambda head, _: asked.append(head))).url
+        for options, rows in ([], 4), (["--did", did(0)], 2), (["--did", did(1)], 2):
+            self.copy = self.directory / f"copy{len(asked)}"
+            for recorded in rows, 0:
+                report = self.record(url, "--from", 1, "--catch-up", *options)
+                self.assertEqual(report["recorded"], recorded)
+        self.assertEqual([head for head in asked if "subscribe" in head and "cursor" not in head],
+                         [])
+
+    def test_catching_up_ends_on_an_idle_server_that_does_not_state_its_end(self) -> None:
+        events = [commit(n) for n in range(4)]
+        url = self.listen(Host(events)).url
+        for options in [], ["--did", events[0]["did"]]:
+            self.copy = self.directory / f"copy{len(options)}"
+            wanted = [one for one in events if not options or one["did"] in options]
+            self.assertEqual(self.record(url, "--from", 1, "--catch-up", *options)["recorded"],
+                             len(wanted))
 
     def test_catching_up_ends_before_the_first_wanted_event(self) -> None:
         url = self.host("source", [row(0, 10)], [row(1, 20)]).url

@@ -217,6 +217,7 @@ std::expected<std::unique_ptr<WebSocketClient>, UpgradeFailure> WebSocketClient:
   if (const auto date = base::parse_calendar_time(answer->text_of("Date"))) {
     client->server_time_us = date->microseconds;
   }
+  client->next_seq = base::whole_number<std::uint64_t>(answer->text_of(k_next_seq_header));
   const wslay_frame_callbacks callbacks{Callbacks::send, Callbacks::receive, Callbacks::mask};
   if (wslay_frame_context_init(&client->frames_, &callbacks, client.get()) != 0) {
     client->open_ = false;

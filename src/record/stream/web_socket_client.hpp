@@ -47,6 +47,7 @@ class MessageStream {
   virtual Result<void> receive(SocketMessages& out, std::chrono::milliseconds wait) = 0;
 
   std::optional<std::int64_t> server_time_us;  // at connecting, if the server stated it
+  std::optional<std::uint64_t> next_seq;       // likewise; see k_next_seq_header
 };
 
 class WebSocketClient final : public MessageStream {

@@ -31,8 +31,8 @@ class Evolving(ApplicationTest):
     def new_database(self, name):
         return databases.Sqlite(self.directory / f"{name}.db")
 
-    def columns(self, table, db=None):
-        rows = (db or self.db).rows(f"select name from pragma_table_info('{table}')")
+    def columns(self, table):
+        rows = self.db.rows(f"select name from pragma_table_info('{table}')")
         return [name for (name,) in rows]
 
     def page_indexes(self):

@@ -5,6 +5,7 @@ import base64
 import json
 import os
 import pathlib
+import sqlite3
 import tarfile
 import unittest
 
@@ -124,11 +125,12 @@ class Replay:
 
 
 class Sqlite(Replay, Evolving):
-    def all_rows(self, db, tables):
-        for table in tables:
-            columns = self.columns(table, db)
-            for row in db.rows(f'select * from "{table}"'):
-                yield table, dict(zip(columns, row, strict=True))
+    @staticmethod
+    def all_rows(db, tables):
+        with db.connect() as connection:  # each connection parses the whole schema
+            connection.row_factory = sqlite3.Row
+            return [(table, dict(row)) for table in tables
+                    for row in connection.execute(f'select * from "{table}"')]
 
 
 class Postgres(OnPostgres, Replay, Evolving):

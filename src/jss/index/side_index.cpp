@@ -41,10 +41,8 @@ std::unique_ptr<io::Directory> open_index_folder(const Archive& archive) {
   return archive.directory()->open_directory(k_index_folder).value_or(nullptr);
 }
 
-Result<SideIndex> SideIndex::open(const io::Directory& folder, Archive& archive,
-                                  std::size_t member) {
-  const Member& known = archive.members()[member];
-  auto file = folder.open_file(index_name(known.label).value_or(""), io::OpenMode::read);
+Result<SideIndex> SideIndex::open_header(const io::Directory& folder, const Member& member) {
+  auto file = folder.open_file(index_name(member.label).value_or(""), io::OpenMode::read);
   if (!file) {
     return fail(ErrorCode::io,
                 file.error().system_errno == ENOENT ? k_index_missing : k_index_damaged,
@@ -52,8 +50,17 @@ Result<SideIndex> SideIndex::open(const io::Directory& folder, Archive& archive,
   }
   SideIndex index;
   index.file_ = *std::move(file);
+  VARVE_TRY(index.read(index.raw_header_, 0));
+  index.header_ = IndexHeader::load(index.raw_header_.data());
+  return index;
+}
+
+Result<SideIndex> SideIndex::open(const io::Directory& folder, Archive& archive,
+                                  std::size_t member) {
+  const Member& known = archive.members()[member];
+  VARVE_ASSIGN(SideIndex index, open_header(folder, known));
   VARVE_TRY(index.read_directory());
-  if (!index.describes(known.head) || index.header_.segment_bytes != known.identity.size_bytes) {
+  if (!index.is_for(known)) {
     return index.stale();
   }
   index.coding_ = IndexCoding::of(known.head.header);
@@ -68,27 +75,35 @@ Result<SideIndex> SideIndex::open(const io::Directory& folder, Archive& archive,
   return index;
 }
 
+bool SideIndex::probably_has_annex(const io::Directory& folder, const Member& member) {
+  const auto index = open_header(folder, member);
+  std::array<std::byte, 2> start{};
+  return index && index->is_for(member) && index->read(start, k_index_header_bytes) &&
+         begins_annex(start);
+}
+
+bool SideIndex::is_for(const Member& member) const {
+  return describes(member.head) && header_.segment_bytes == member.identity.size_bytes;
+}
+
 bool SideIndex::describes(const SegmentHead& head) const {
   return head.state == SegmentState::sealed && base::xxh3_64(head.raw) == header_.segment_hash;
 }
 
 Result<void> SideIndex::read_directory() {
-  std::array<std::byte, k_index_header_bytes> raw{};
-  VARVE_TRY(read(raw, 0));
-  header_ = IndexHeader::load(raw.data());
   const std::uint64_t count = header_.page_count;
   const std::uint64_t size = file_->identity().value_or(io::FileIdentity()).size_bytes;
   const std::uint64_t most =
       k_index_header_bytes + count * (k_index_page_bytes + k_index_directory_entry_bytes);
   // Only the last page may be short.
   if (count > k_max_index_pages || size > most || size + k_index_page_bytes < most ||
-      size < raw.size()) {
+      size < k_index_header_bytes) {
     return damaged(0, "the index's size does not match its header");
   }
   base::Bytes directory(count * k_index_directory_entry_bytes);
   directory_offset_ = size - directory.size();
   VARVE_TRY(read(directory, directory_offset_));
-  if (header_.encode(directory) != raw) {
+  if (header_.encode(directory) != raw_header_) {
     return damaged(0, "checksum mismatch in the index's header or directory");
   }
   pages_.reserve(count);
@@ -251,12 +266,7 @@ bool is_mostly_indexed(Archive& archive) {
 
 bool mostly_lists_references(const Archive& archive) {
   return holds_for_most_bytes(archive, [&](const io::Directory& folder, std::size_t member) {
-    const Member& known = archive.members()[member];
-    const auto file = folder.open_file(index_name(known.label).value_or(""), io::OpenMode::read);
-    std::array<std::byte, k_index_header_bytes + 2> start{};
-    return file && (*file)->read_at(start, 0) == start.size() &&
-           IndexHeader::load(start.data()).segment_hash == base::xxh3_64(known.head.raw) &&
-           begins_annex(base::ByteSpan(start).subspan(k_index_header_bytes));
+    return SideIndex::probably_has_annex(folder, archive.members()[member]);
   });
 }
 

@@ -31,6 +31,9 @@ class SideIndex {
   // Success also verifies the member's header, so its bounds may be used to skip the segment.
   // Reads nothing of the segment, unless that was copied or touched since it was indexed.
   static Result<SideIndex> open(const io::Directory& folder, Archive& archive, std::size_t member);
+  // A planner's estimate of open() and has_annex(). It verifies nothing, so that it need not read
+  // the directory, which is a large part of a lookup's cost in a large archive.
+  static bool probably_has_annex(const io::Directory& folder, const Member& member);
 
   // Whether this is the index of that generation. A member that is not pinned can be replaced
   // between open() and Archive::open_segment(), and block numbers belong to one generation.
@@ -63,7 +66,10 @@ class SideIndex {
   using PageBuffer = std::array<std::byte, k_index_page_bytes>;
 
   SideIndex() = default;
+  // Leaves the header unverified until read_directory().
+  static Result<SideIndex> open_header(const io::Directory& folder, const Member& member);
   Result<void> read_directory();
+  bool is_for(const Member& member) const;
   // The page's bytes, in `buffer`, once they match their checksum.
   Result<base::ByteSpan> read_checked(std::size_t page, PageBuffer& buffer) const;
   // Replaces `values` by those of a page.
@@ -74,6 +80,7 @@ class SideIndex {
   std::unexpected<Error> stale() const;
 
   std::unique_ptr<io::File> file_;
+  std::array<std::byte, k_index_header_bytes> raw_header_{};
   IndexHeader header_;
   IndexCoding coding_;
   std::uint64_t directory_offset_ = 0;

@@ -273,7 +273,10 @@ Result<void> DuckdbSession::check_names(std::string_view statement) {
         const std::string plan = plan_of(text, naming).value_or("");
         return is_duckdb_plan(plan) ? std::optional(plan_without_names(plan)) : std::nullopt;
       });
-  return defined ? database_->run("ROLLBACK") : Result<void>();
+  if (!defined) {
+    return {};
+  }
+  return database_->run("ROLLBACK");
 }
 
 Result<std::string> DuckdbSession::plan_over_empty_tables(std::string_view statement) {
@@ -315,12 +318,14 @@ Result<void> DuckdbSession::count_from_indexes(Offered& log) {
   }
   VARVE_ASSIGN(const auto view, log.tables->view());
   const auto rows = indexed_rows(*view, source_.request);
-  log.counted = rows.has_value();
-  return rows ? database_->run(fmt::format(
-                    "CREATE OR REPLACE VIEW log AS SELECT none.* FROM (FROM {} LIMIT 0) AS none "
-                    "RIGHT JOIN range({}) ON false",
-                    call_of_table(log.name), *rows))
-              : Result<void>();
+  if (!rows) {
+    return {};
+  }
+  log.counted = true;
+  return database_->run(
+      fmt::format("CREATE OR REPLACE VIEW log AS SELECT none.* FROM (FROM {} LIMIT 0) AS none "
+                  "RIGHT JOIN range({}) ON false",
+                  call_of_table(log.name), *rows));
 }
 
 Result<std::vector<PlannedScan>> DuckdbSession::scans() {

@@ -17,6 +17,7 @@
 #include "jss/admin/partitions.hpp"
 #include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/marker_body.hpp"
+#include "model/index_hints.hpp"
 #include "model/table_names.hpp"
 #include "query/store_tables.hpp"
 #include "store/get.hpp"
@@ -103,6 +104,8 @@ class Store {
     const Face face = request(arguments).face;
     const auto view = open();
     const auto shape = query::face_shape(*views_.source().format, face, view->schema(face));
+    const auto* const table = dynamic_cast<const model::ReferringTable*>(view.get());
+    const bool applies_references = table != nullptr && table->is_builtin();
     std::map<std::string, std::string> columns;
     for (const query::TableColumn& column : shape.columns) {
       if (column.pushdown == query::Pushdown::filter && !column.is_argument) {
@@ -115,7 +118,7 @@ class Store {
         columns[column.name] = "uri";
       } else if (column.pushdown == query::Pushdown::thread) {
         columns[column.name] = "thread";
-      } else if (column.pushdown == query::Pushdown::reference) {
+      } else if (column.pushdown == query::Pushdown::reference && applies_references) {
         columns[column.name] = "reference";
       }
     }

@@ -213,6 +213,19 @@ class TypedTables(ArchiveTest):
                 rows = f"SELECT seq FROM varve_table('{path}', '{table}', filters := {filters})"
                 check(lambda rows=rows, database=database: database.sql(rows).fetchall(), seqs)
 
+    def test_a_reference_in_the_table_of_a_lexicon_is_no_lookup(self):
+        # A lookup is read as one frame, which would have the whole table.
+        subject = {"type": "ref", "ref": "com.atproto.repo.strongRef"}
+        main = {"type": "record", "record": {"properties": {"subject": subject}}}
+        lexicon = self.scratch / "vote.json"
+        lexicon.write_text(json.dumps({"lexicon": 1, "id": "org.x.vote", "defs": {"main": main}}))
+        condition = polars.col("subject_uri") == "at://a"
+        votes = STORE.table("vote_log", lexicon=lexicon)
+        self.assertIn("subject_uri", votes.to_polars().collect_schema())
+        self.assertEqual(narrowed(votes, condition)._request.references, ())
+        likes = narrowed(STORE.table("likes_log"), condition)
+        self.assertEqual(likes._request.references, (("subject_uri", "at://a"),))
+
     @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
     def test_a_recursive_query_does_not_read_the_store_for_each_step(self):
         counters, database = pathlib.Path("/proc/self/io"), extended()

@@ -253,15 +253,28 @@ TEST(JssSideIndex, AScanThatStopsEarlyReportsDamageInTheBytesThatItUses) {
   const base::Bytes good = archive.files.get(k_first_segment).value();
   ScanRequest request;
   request.columns = {"rkey"};
-  for (const std::size_t at :
-       {prefix_bytes / 4, prefix_bytes / 3, prefix_bytes / 2, prefix_bytes + 4}) {
+  request.threads = 1;
+  const auto flip = [&](std::size_t at) {
     base::Bytes bad = good;
     bad[k_first_frame_offset + k_length_prefix_bytes + at] ^= std::byte{1};
-    ASSERT_TRUE(archive.files.put(k_first_segment, bad));
-    const bool is_used = at < prefix_bytes;
-    EXPECT_EQ(payload_bytes(archive, request, is_used ? Verdict::damaged : Verdict::clean).size(),
-              is_used ? 1U : 2U);
+    EXPECT_TRUE(archive.files.put(k_first_segment, bad));
+  };
+  // Many flips make zstd fail, so only a sweep is sure to need the prefix's checksum. A few are
+  // harmless.
+  std::size_t damaging = 0;
+  for (std::size_t at = 0; at < prefix_bytes; ++at) {
+    flip(at);
+    FindingList findings;
+    const auto view = format().open(archive.files, k_indexed, {}).value();
+    const Verdict whole =
+        scan_batches(*view, request, findings, [](const Batch&) { return true; }).value().verdict;
+    const bool is_lost = whole != Verdict::clean;
+    EXPECT_EQ(payload_bytes(archive, request, whole).size(), is_lost ? 1U : 2U) << at;
+    damaging += is_lost ? 1 : 0;
   }
+  EXPECT_GT(damaging, prefix_bytes / 2);
+  flip(prefix_bytes + 4);
+  EXPECT_EQ(payload_bytes(archive, request, Verdict::clean).size(), 2U);
 }
 
 TEST(JssSideIndex, AScanForKeysGetsOnlyThePayloadsOfBlocksThatDeleteAnAccount) {

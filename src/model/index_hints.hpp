@@ -11,8 +11,8 @@
 
 namespace varve::model {
 
-// A scan of the log may leave the end of each block unread if the wanted columns precede it. It
-// then does not report damage there. A strict scan ignores this option.
+// A scan may leave unread the parts of blocks and footers that it does not use, and then does not
+// report damage there. A strict request never has this option.
 inline constexpr const char* k_stops_early_option = "stops-early";
 
 // The columns by which a record of a built-in table refers to a post or an account.

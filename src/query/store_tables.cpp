@@ -412,7 +412,9 @@ Result<ScanRequest> StoreTables::scan_request(TableKind kind, const TableRequest
       out.predicate.terms.push_back(term);
     }
   }
-  out.options[model::k_stops_early_option] = "1";
+  if (!out.strict) {
+    out.options[model::k_stops_early_option] = "1";
+  }
   out.mapper = request.mapper;
   out.reverse = request.reverse;
   if (request.expected_rows != 0 && source_.open.options.contains(model::k_table_option)) {

@@ -15,6 +15,7 @@
 #include "jss/commands/view.hpp"
 #include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/log_schema.hpp"
+#include "jss/read/key_mapper.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/select.hpp"
 #include "jss/state/active_accounts.hpp"
@@ -62,6 +63,13 @@ class RecordHasher final : public BatchMapper {
 
  private:
   const RowQuery& query_;
+};
+
+// Lets the scan of a fold that keeps no payload stop before them.
+class KeysOnlyMapper final : public KeyMapper {
+ public:
+  void map(Batch& /*log*/) const override {}
+  bool needs_records() const override { return false; }
 };
 
 // What is kept of a record in addition to its key.
@@ -314,8 +322,11 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   settings.wanted_records = request.limit;
   std::optional<FoldKey> delivered_up_to;
   const RecordHasher hasher(query);
+  const KeysOnlyMapper keys_only;
   if (maker.kept_payload() == KeptPayload::digest) {
     log.mapper = &hasher;
+  } else if (maker.kept_payload() == KeptPayload::none) {
+    log.mapper = &keys_only;
   }
   do {
     LiveRecords records(settings);

@@ -12,8 +12,8 @@ namespace varve::jss {
 std::optional<EarlyStop> EarlyStop::of(const LogScan& scan) {
   const ScanRequest& request = *scan.scan_request;
   const Projection& columns = scan.columns;
-  if (!request.options.contains(model::k_stops_early_option) || request.strict ||
-      columns[k_log_record] || columns[k_log_cid]) {
+  if (!request.options.contains(model::k_stops_early_option) || columns[k_log_record] ||
+      columns[k_log_cid]) {
     return std::nullopt;
   }
   EarlyStop stop;

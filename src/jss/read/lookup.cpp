@@ -10,6 +10,7 @@
 #include "jss/index/references.hpp"
 #include "jss/read/active_bounds.hpp"
 #include "jss/read/archive_memory.hpp"
+#include "model/index_hints.hpp"
 #include "model/uri_option.hpp"
 
 namespace varve::jss {
@@ -83,6 +84,7 @@ std::unique_ptr<Lookup> Lookup::of(Archive& archive, const ScanRequest& request,
     lookup->all_accounts_ = RowQuery::compile(broader).value_or(query);
   }
   lookup->indexes_ = open_index_folder(archive);
+  lookup->needs_whole_footers_ = !request.options.contains(model::k_stops_early_option);
   return lookup;
 }
 
@@ -167,21 +169,28 @@ bool Lookup::excludes(const Member& member, const std::optional<Nomination>& nom
 
 std::optional<MemberPlan> Lookup::plan_by_checksums(std::size_t member, const Nomination& nominated,
                                                     const WalkOptions& options) const {
+  if (needs_whole_footers_) {
+    return std::nullopt;
+  }
   const Member& known = archive_.members()[member];
   if (known.hash_holds || (archive_.memory() != nullptr && archive_.memory()->footer(known))) {
     return std::nullopt;  // the footer is verified already
   }
-  MemberPlan plan;
-  plan.segment = archive_.open_file(member).value_or(nullptr);
-  if (!plan.segment || !nominated.index.describes(plan.segment->head)) {
+  auto opened = archive_.open_file(member);
+  if (!opened || !nominated.index.describes((*opened)->head)) {
     return std::nullopt;
   }
+  MemberPlan plan;
+  plan.segment = *std::move(opened);
   OpenSegment& segment = *plan.segment;
   segment.findings = segment.head.oddities;
   const FooterOptions unverified{
       .check_hash = false, .few_blocks = true, .max_memory_bytes = options.max_memory_bytes};
-  segment.footer =
-      load_footer(*segment.file, segment.head, unverified, segment.findings).value_or(nullptr);
+  auto footer = load_footer(*segment.file, segment.head, unverified, segment.findings);
+  if (!footer) {
+    return std::nullopt;
+  }
+  segment.footer = *std::move(footer);
   if (!segment.trusted()) {
     return std::nullopt;
   }

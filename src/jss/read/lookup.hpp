@@ -2,8 +2,8 @@
 // A scan of the log that needs only the rows under some index keys. It reads, of each segment:
 //
 // 1. with a usable side index, the blocks that it nominates, and those where a punctual create of
-//    a wanted record can be. Of the footer it reads only what it uses, if the index can verify
-//    that;
+//    a wanted record can be. With model::k_stops_early_option, it reads of the footer only what it
+//    uses, if the index can verify that;
 // 2. otherwise what any scan would read, without the blocks that earlier lookups have shown to lack
 //    the keys (learned_keys.hpp).
 //
@@ -47,7 +47,8 @@ class Lookup {
   // Whether a sealed member need not be opened.
   bool excludes(const Member& member, const std::optional<Nomination>& nominated) const;
   // A plan that relies on the index's checksums instead of that of the whole footer, which is as
-  // large as ten blocks. Nullopt if that fails for any reason; the caller then opens the member.
+  // large as ten blocks. Nullopt if the request does not allow that, or if it fails for any reason.
+  // The caller then opens the member, which reports the fault.
   std::optional<MemberPlan> plan_by_checksums(std::size_t member, const Nomination& nominated,
                                               const WalkOptions& options) const;
   // The blocks to read of the trusted generation that the nomination is for. If there are
@@ -85,6 +86,7 @@ class Lookup {
   bool needs_commits_ = false;
   bool needs_profiles_ = false;
   bool needs_references_ = false;
+  bool needs_whole_footers_ = true;
   std::vector<PunctualCreate> creates_;  // by time
   std::uint64_t unindexed_bytes_ = 0;    // of the segments so far
   bool warned_ = false;

@@ -49,7 +49,7 @@ Result<MemberPlan> plan_member(Archive& archive, std::size_t member, const RowQu
       return plan;
     }
   }
-  if (nominated && !options.strict) {
+  if (nominated) {
     if (auto by_checksums = options.lookup->plan_by_checksums(member, *nominated, options.walk)) {
       return *std::move(by_checksums);
     }

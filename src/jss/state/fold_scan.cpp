@@ -7,6 +7,7 @@
 #include "base/bytes.hpp"
 #include "model/column_types.hpp"
 #include "model/cursor.hpp"
+#include "model/index_hints.hpp"
 
 namespace varve::jss {
 
@@ -93,6 +94,11 @@ ScanRequest fold_request(const ScanRequest& request) {
   log.predicate.seq_first = request.predicate.seq_first;
   log.columns = {"seq",  "witnessed_at", "kind",    "did",        "collection",
                  "rkey", "rev",          "payload", "at.segment", "at.block"};
+  // A partial fold must meet damage in its first pass, because it ignores that of a second one.
+  if (const auto option = request.options.find(model::k_stops_early_option);
+      option != request.options.end() && !request.partial) {
+    log.options.insert(*option);
+  }
   log.partial = request.partial;
   log.threads = request.threads;
   log.max_memory_bytes = request.max_memory_bytes;

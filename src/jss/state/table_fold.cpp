@@ -9,7 +9,6 @@
 #include "base/assert.hpp"
 #include "jss/read/log_order.hpp"
 #include "jss/state/fold_scan.hpp"
-#include "model/index_hints.hpp"
 
 namespace varve::jss {
 
@@ -68,11 +67,6 @@ Result<ScanSummary> TableFold::run(StoreView& archive, bool is_local, FindingSin
 void TableFold::begin(ScanRequest& log, const HiddenAccounts& hidden,
                       std::uint64_t last_sealed_seq) {
   std::erase(log.columns, "rev");
-  // `log` is never strict itself, so its scan would not ignore the option.
-  if (const auto option = versions_.options.find(model::k_stops_early_option);
-      option != versions_.options.end() && !versions_.partial && !versions_.strict) {
-    log.options.insert(*option);
-  }
   log.mapper = this;
   log_ = log;
   hidden_ = hidden;

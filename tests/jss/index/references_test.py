@@ -297,6 +297,33 @@ class LookupCost(unittest.TestCase):
             flip(path / segment.name, offset)
             run("sql", path, likes, code=code)
 
+    def test_only_a_statement_that_is_not_strict_misses_damage_in_the_rest_of_a_footer(self):
+        path = indexed(self.paths[0])
+        segment = min(path.glob("*.jss"))
+        (collections,) = struct.unpack_from("<Q", segment.read_bytes(), 82)
+        flip(segment, collections - 1)  # in the bloom filter of the last block
+        for statement in (
+            f"select seq from likes where subject_uri = '{POSTS[0]}'",
+            f"select seq from likes_log where subject_uri = '{POSTS[0]}'",
+            f"select seq from posts where uri = '{POSTS[0]}'",
+            f"select seq from posts where did = '{did(0)}'",
+            f"select seq from accounts where did = '{did(58)}'",
+        ):
+            with self.subTest(statement):
+                self.assertTrue(sql(path, "sqlite", statement))
+                run("sql", "--strict", path, statement, code=2)
+        posts = ["--did", did(0), "--collection", POST]
+        for words in (
+            ["cat", path, *posts],
+            ["state", path, *posts],
+            ["export", path, *posts, "-o", scratch() / "posts.csv"],
+            ["get", path, POSTS[0]],
+        ):
+            with self.subTest(words[0]):
+                run(*words, code=2)
+        with self.assertRaises(varve.Error):
+            list(varve.open(path).table("posts_log", did=did(0), strict=True))
+
 
 class EarlyStop(unittest.TestCase):
     """Each block has about 80 KB of keys and 600 KB of payloads."""
@@ -325,7 +352,9 @@ class EarlyStop(unittest.TestCase):
             ("select max(uri) from likes_log", 0.2),
             ("select max(text) from posts_log", 1.1),
             ("select max(cid) from log", 1.1),
-            ("select count(*), max(uri) from likes", 2.1),
+            ("select count(*), max(uri) from likes", 0.55),  # one block deletes an account
+            ("select count(*), max(rkey), max(rev) from state", 0.55),
+            ("select count(*), max(cid) from state", 1.1),
         ]
         for engine in ENGINES:
             for statement, share in for_engine(engine, questions):
@@ -370,12 +399,15 @@ class EarlyStop(unittest.TestCase):
         run("cat", "--payload", "none", path, code=2)
         run("export", path, "--columns", "seq", "-o", scratch() / "seqs.csv", code=2)
 
-    def test_a_strict_statement_meets_damage_in_the_payloads_of_a_live_table(self):
-        path, likes = self.damaged(0.9), "select count(*) from likes"
+    def test_a_strict_statement_meets_damage_in_the_payloads_of_live_records(self):
+        path = self.damaged(0.9)
         for engine in ENGINES:
-            with self.subTest(engine=engine):
-                self.assertEqual(sql(path, engine, likes), sql(self.plain, engine, likes))
-                run("sql", "--engine", engine, "--strict", path, likes, code=2)
+            for table in for_engine(engine, ("likes", "state")):
+                with self.subTest(table, engine=engine):
+                    count = f"select count(*) from {table}"
+                    self.assertEqual(sql(path, engine, count), sql(self.plain, engine, count))
+                    run("sql", "--engine", engine, "--strict", path, count, code=2)
+        run("state", "--payload", "none", path, code=2)
 
     def test_a_live_table_that_is_read_twice_has_no_row_after_damaged_payloads(self):
         # Two of the six blocks fill the memory, so only the second pass reads the fifth's payloads.

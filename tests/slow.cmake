@@ -14,7 +14,7 @@ string(JOIN "|" varve_slow_tests
   "EveryFailingCall" "FlushInterruption" "ManySmallAllocations" "EqualWordsAreLinear"
   "ArenaCompaction(Live|Memory|.AChain)" "JssNextWriter" "ShowsAsCurrent" "RecordMonth"
   "RandomFill" "RemoteEconomy" "UnknownEntries/arena" "PushdownNever" "ArenaOutbox.EveryCrash"
-  "PlainLogCrashes" "^compile_fail.strict_host" "^install")
+  "PlainLogCrashes" "^compile_fail.strict_host" "^install" "^jss.references")
 
 # Of those, the ones that take 20 seconds or more at their default size. They start before the rest.
 string(JOIN "|" varve_slowest_tests

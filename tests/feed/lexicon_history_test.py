@@ -8,6 +8,7 @@ import pathlib
 import sqlite3
 import tarfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from evolving import CID, NOON, Evolving, OnPostgres
 
@@ -81,7 +82,12 @@ class Replay:
         before = {}
         for step, self.lexicons in enumerate(versions + versions[-2::-1]):
             types = self.write_records()
-            statements = self.statements(self.feed())
+            self.deliver()  # before the two feeds, each of which would try it
+            new = self.new_database(f"new{step}")
+            with ThreadPoolExecutor() as pool:  # a short run of a feed mostly waits
+                load = pool.submit(self.feed, db=new, archive=self.directory / f"new{step}.archive")
+                statements = self.statements(self.feed())
+                load.result()
             now = self.content(self.db)
             for nsid, (table, rows) in before.items():
                 self.assertEqual(now[nsid][0], table)
@@ -89,8 +95,6 @@ class Replay:
                     kept = {name: value for name, value in row.items()
                             if value is not None and name != "invalid"}
                     self.assertEqual({name: now[nsid][1][uri][name] for name in kept}, kept, uri)
-            new = self.new_database(f"new{step}")
-            self.feed(db=new, archive=self.directory / f"new{step}.archive")
             if corrects_names and statements:
                 self.db.run(statements)
                 self.assertEqual(self.statements(self.feed()), "")

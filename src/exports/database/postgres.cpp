@@ -54,9 +54,10 @@ constexpr SqlDialect k_postgres_dialect{
         "select attname from pg_attribute where attnum > 0 and not attisdropped and "
         "attrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1)) order by "
         "attnum",
+    // A start asks this many times for each table, and the view pg_indexes is slow to plan.
     .indexes_of =
-        "select indexname from pg_indexes where schemaname = current_schema and "
-        "tablename = $1",
+        "select relname from pg_index join pg_class on oid = indexrelid where "
+        "indrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
     .indexed_columns =
         "select attname from pg_index join pg_attribute on attrelid = indrelid and "
         "attnum = indkey[0] where indisvalid and indpred is null and "

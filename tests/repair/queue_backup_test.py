@@ -299,5 +299,19 @@ class Retention(QueueTest):
         self.assertEqual(self.retention_after("--fill-from", "b"), (True, True))
 
 
+class LostCurrent(QueueTest):
+    def test_a_server_that_may_create_a_queue_advises_a_repair(self):
+        with self.open() as queue:
+            self.insert(queue, [1])
+        Path("jobs/CURRENT").unlink()
+        done = subprocess.run([VARVE, "job", "serve", "jobs", "--create"], capture_output=True,
+                              text=True, check=False)
+        self.assertEqual(done.returncode, 73, done.stderr)
+        self.assertRegex(done.stderr, "looks like a damaged queue.*`varve repair jobs`")
+        self.back_up(code=3)
+        self.varve("repair", "jobs")
+        self.assertEqual(self.states(), {1: "available"})
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -66,11 +66,17 @@ Result<Beginnings> judge_v2(const io::Directory& root, const std::string& path) 
   if (root.identity_of(k_current_name) || root.identity_of(k_store_name)) {
     return in_the_way(path, "a store already exists here");
   }
-  const auto only_beginnings = [&path](const model::TreeEntry& entry) -> Result<model::Treatment> {
-    if (!is_v2_beginning(entry) || !(entry.is_file() || entry.is_directory())) {
-      return in_the_way(path, "the directory is not empty: it contains " + entry.path);
+  const bool has_marker = root.identity_of(k_store_v2_name).has_value();
+  const auto only_beginnings = [&](const model::TreeEntry& entry) -> Result<model::Treatment> {
+    if (is_v2_beginning(entry) && (entry.is_file() || entry.is_directory())) {
+      return model::Treatment{model::Treatment::member};
     }
-    return model::Treatment{model::Treatment::member};
+    if (has_marker) {
+      return in_the_way(path,
+                        "this looks like a damaged queue, because its file CURRENT is missing; "
+                        "delete nothing, and run `varve repair`");
+    }
+    return in_the_way(path, "the directory is not empty: it contains " + entry.path);
   };
   VARVE_TRY(model::survey_tree(root, only_beginnings, model::Unreadable::fail));
   return Beginnings();

@@ -144,6 +144,8 @@ class Stops(Application):
             self.assertEqual((handle.state(), handle.info().error), ("cancelled", ""))
         self.assertEqual(worker.wait(PATIENCE_S), 0)
         self.assertRegex(self.log.read_text(), "INFO.*was killed, because its job was stopped")
+        self.assertRegex(self.log.read_text(),
+                         r"(?s)stopping job \w+\nStack at the stop.*in runaway")
         self.assertNotIn("ERROR", self.log.read_text())
 
     def programs(self, count):

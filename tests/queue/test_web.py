@@ -185,14 +185,14 @@ check.assertEqual(keys.return_value, {"1": "one"})
 """)
         until(lambda: self.notes().total() == 4)
         self.stop(worker)
-        self.assertEqual(self.notes(), {"export FAILED True": 2, "export FAILED False": 1,
-                                        "export SUCCESSFUL False": 1})
+        self.assertEqual(self.notes(), {"export FAILED True": 3, "export SUCCESSFUL False": 1})
         self.write("notes", "")
         worker = self.worker("--processes", "1")  # which is killed, and cannot send it
         self.script("-c", PRELUDE + "check.assertEqual(ended(slow.enqueue()).attempts, 2)")
         until(self.notes)
         self.stop(worker)
-        self.assertEqual(self.notes(), {"slow FAILED False": 1})
+        self.assertEqual(self.notes(), {"slow FAILED True": 1})
+        self.assertNotIn("NoneType: None", self.log.read_text())
 
     def test_the_signal_follows_when_a_full_disk_has_room_again(self):
         unshare = ["unshare", "--map-root-user", "--mount"]

@@ -26,6 +26,13 @@ class JobFailed(Exception):
         self.error, self.traceback = error, traceback
 
 
+def failure_of(job: Message) -> JobFailed:
+    """`job` is discarded or cancelled, and is as the server describes it."""
+    last = job.get("last_error", {"message": "", "traceback": ""})
+    summary = f"job {job['id']} ({job['task']}) was {job['state']}: {last['message']}"
+    return JobFailed(summary.removesuffix(": "), last["message"], last["traceback"])
+
+
 class JobHandle(Generic[R]):
     """A job in the queue. `App.job(handle.id)` returns it again in any process. The methods raise
     a QueueError with the reason `unknown_job` once the job has expired."""
@@ -71,9 +78,7 @@ class JobHandle(Generic[R]):
             time.sleep(pause)
         job = self._ask("status", full=True)["job"]
         if job["state"] != "completed":
-            last = job.get("last_error", {"message": "", "traceback": ""})
-            summary = f"job {self.id} ({job['task']}) was {job['state']}: {last['message']}"
-            raise JobFailed(summary.removesuffix(": "), last["message"], last["traceback"])
+            raise failure_of(job)
         value: R = self._decode(job["task"], self._ask("result", full=True)["result"])
         return value
 

@@ -43,10 +43,10 @@ def traceback_text(error: BaseException) -> str:
                                for is_frame, text in parts))
 
 
-def stack_text(frames: Iterable[tuple[str, int, str]]) -> str:
+def stack_text(frames: Iterable[tuple[str, int, str]], occasion: str = "timeout") -> str:
     """`frames` are file, line and function, the outermost first."""
     lines = traceback.format_list([traceback.FrameSummary(*one) for one in frames])
-    return _last_part("".join(["Stack at the timeout (most recent call last):\n", *lines])
+    return _last_part("".join([f"Stack at the {occasion} (most recent call last):\n", *lines])
                       .encode(errors="replace"))
 
 

@@ -11,6 +11,7 @@ from typing import Any
 
 from . import _run
 from ._control import Control
+from ._log import log
 from ._loop import LoopSlot
 from ._process import EARLY_SECONDS, Child
 from ._slot import CLEANUP_SECONDS, Retirement, Seated, Slot
@@ -25,12 +26,12 @@ def _thread_frames(thread: int) -> _Frames:
             for one, line in (traceback.walk_stack(frame) if frame else ())][::-1]
 
 
-def _stack(frames: _Frames) -> str:
+def _stack(frames: _Frames, occasion: str = "timeout") -> str:
     """Without the worker's own frames. Empty for an idle event loop, which says nothing."""
     if not frames or frames[-1][0] == selectors.__file__:
         return ""
     own = [at for at, (file, _, _) in enumerate(frames[:-1]) if file == _run.__file__]
-    return stack_text(frames[own[-1] + 1:] if own else frames)
+    return stack_text(frames[own[-1] + 1:] if own else frames, occasion)
 
 
 class Watch:
@@ -71,6 +72,10 @@ class Watch:
             if not slot.is_blocked() and any(
                     other and other.job_id not in self._control.stops for other in others):
                 return
+        # The server keeps no attempts of a cancelled job, so only the log can say where it hung.
+        stack = _stack(dumped_frames(child.dump(), run.thread), "stop")
+        if stack and slot.seated(seat) == run:
+            log.info("stopping job %s\n%s", run.job_id, stack.rstrip())
         child.stop_job(lambda: slot.seated(seat) == run)
 
     def check(self, slot: Slot, runner: Any) -> None:

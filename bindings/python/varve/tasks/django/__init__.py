@@ -27,6 +27,7 @@ from .._app import Task
 from .._client import QueueError
 from .._commit import DeferredJob
 from .._contexts import check_factory
+from .._handle import failure_of
 from .._log import log
 from .._run import RetryLater, current_job
 from .._terms import LockPattern, accepted_job
@@ -292,6 +293,8 @@ class Backend(_BaseTaskBackend):
     def announce_end(self, job: Message, error: BaseException | None) -> None:
         send = functools.partial(_signals.task_finished.send_robust, type(self),
                                  task_result=self._stored_result(job, job.get("result")))
+        if error is None and job["state"] != "completed":
+            error = failure_of(job)  # Django logs a failure with the current exception
         try:
             if error is not None:
                 raise error  # receivers read it from sys.exc_info()

@@ -221,6 +221,30 @@ Result<void> ArchiveHome::check_change(const Settings& stored, CombinedSettings&
   return {};
 }
 
+// Returns the collections that the command adds, and of which the archive has earlier records.
+Result<serve::NameSet> ArchiveHome::note_pauses(Note& note) const {
+  serve::NameSet resumed;
+  const serve::NameSet added = options_.asked.collections.without(note.settings.collections);
+  for (const std::string& name : added.names) {
+    VARVE_ASSIGN(const auto view, open_view());
+    Predicate rows;
+    rows.terms = {{"kind", "commit"}, {"collection", name}};
+    VARVE_ASSIGN(const auto own, serve::scan_marks(*view, rows, 1, true));
+    if (own.empty()) {
+      continue;
+    }
+    exports::MissedTime& pause =
+        note.pauses.try_emplace(name, exports::MissedTime{own.front().time_us}).first->second;
+    // The recorder continues after its last row or a quiet time, which are by the server's clock.
+    VARVE_ASSIGN(const auto last, serve::scan_marks(*view, {}, 1, true));
+    VARVE_ASSIGN(const jss::RecordNote recorded, jss::read_record_note(*directory_));
+    pause.until_us =
+        std::max({world_.environment.now_us(), last.at(0).time_us, recorded.quiet_until_us});
+    resumed.names.insert(name);
+  }
+  return resumed;
+}
+
 // The database needs only the time since the loss, but a later table or column needs all records.
 void ArchiveHome::choose_start_after_loss(const Settings& settings) {
   if (!settings.keep.empty() || settings.has_listings) {
@@ -278,7 +302,18 @@ Result<void> ArchiveHome::settle() {
   has_lost_all_rows = last == 0 && has_entry(jss::k_retention_note_name);
   has_lost_source = origin != ArchiveOrigin::taken_over && last != 0 && recorded.source.empty() &&
                     note.inherited_seq != last;
-  VARVE_ASSIGN(CombinedSettings combined, combine_settings(origin, note.settings, options_.asked));
+  serve::NameSet resumed;
+  if (last != 0) {
+    VARVE_ASSIGN(resumed, note_pauses(note));
+  }
+  Settings found = note.settings;
+  found.collections.add(resumed);  // they are not recorded "only from now on"
+  VARVE_ASSIGN(CombinedSettings combined, combine_settings(origin, found, options_.asked));
+  for (const std::string& name : resumed.names) {
+    combined.messages.push_back("warning: the archive records " + name +
+                                " again, but lacks the changes since it stopped, including "
+                                "deletions; the feed fetches those for a new table");
+  }
   if (origin != ArchiveOrigin::created &&
       note_text({.settings = note.settings}) != note_text({.settings = combined.settings})) {
     VARVE_TRY(check_change(note.settings, combined));

@@ -64,6 +64,7 @@ class ArchiveHome {
   Result<void> settle();
   void choose_start_after_loss(const Settings& settings);
   Result<void> check_change(const Settings& stored, CombinedSettings& combined) const;
+  Result<serve::NameSet> note_pauses(Note& note) const;
   Result<ArchiveOrigin> find_origin(bool has_note, bool has_segments) const;
   Result<Settings> read_signs() const;
   std::optional<Note> read_copy() const;

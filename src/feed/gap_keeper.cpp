@@ -222,6 +222,19 @@ bool GapKeeper::records(std::string_view collection) {
   return home_.note().settings.collections.includes(collection);
 }
 
+std::optional<MissedTime> GapKeeper::pause_of(std::string_view collection) {
+  const Note note = home_.note();
+  std::optional<MissedTime> all;
+  for (const auto& [name, time] : note.pauses) {
+    // Retention may have removed the records from before it.
+    if (serve::NameSet{false, {name}}.includes(collection) && first_row_us() <= time.since_us) {
+      const MissedTime other = all.value_or(time);
+      all = {std::min(other.since_us, time.since_us), std::max(other.until_us, time.until_us)};
+    }
+  }
+  return all;
+}
+
 // A margin lets in the rows that the application deleted just before a gap, so it needs a reason.
 std::chrono::microseconds GapKeeper::time_margin() {
   return has_switched_ ? serve::RecordOptions().rewind : std::chrono::microseconds(0);
@@ -321,6 +334,7 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
     check_.suspect_damage();
   }
   std::vector<std::string> closed;
+  std::vector<MissedTime> complete;  // of the database's times
   std::map<std::string, model::Gap::State> states;
   {
     const base::MutexLock lock(mutex_);
@@ -346,6 +360,9 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
     bool is_complete = closed.size() == taken_.gaps.size();
     if (taken_.missed) {
       fetched_ = {*taken_.missed, std::max(complete_since_us, taken_.since_us), result.last_seq};
+      for (const MissedTime& time : *taken_.missed) {
+        complete.push_back({std::max(time.since_us, fetched_->complete_since_us), time.until_us});
+      }
       if (taken_.missed->front().since_us < complete_since_us) {
         is_complete = false;
         tried_until_us_ = std::max(tried_until_us_, std::min(complete_since_us, taken_.until_us));
@@ -365,6 +382,13 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
   std::ignore = home_.change_note([&](Note& note) {
     for (const std::string& key : closed) {
       note.fetched_gaps[key] = result.last_seq;
+    }
+    for (const MissedTime& time : complete) {
+      std::erase_if(note.pauses, [&](const auto& one) {
+        const auto& [name, pause] = one;
+        return note.settings.collections.includes(name) && time.since_us <= pause.since_us &&
+               pause.until_us <= time.until_us;
+      });
     }
   });
 }

@@ -51,6 +51,13 @@ std::string note_text(const Note& note) {
   for (const auto& [key, last_seq] : note.fetched_gaps) {
     fetched.push(Json::object().set("gap", key).set("last_seq", last_seq));
   }
+  Json pauses = Json::array();
+  for (const auto& [name, time] : note.pauses) {
+    pauses.push(Json::object()
+                    .set("collection", name)
+                    .set("since_us", time.since_us)
+                    .set("until_us", time.until_us));
+  }
   Json json = Json::object();
   json.set("schema", k_feed_note_schema)
       .set("keep_us", settings.keep.age ? Json(serve::in_us(*settings.keep.age)) : Json())
@@ -68,6 +75,7 @@ std::string note_text(const Note& note) {
       .set("from_time_us", settings.from.time_us ? Json(*settings.from.time_us) : Json())
       .set("inherited_seq", note.inherited_seq)
       .set("fetched_gaps", std::move(fetched))
+      .set("pauses", std::move(pauses))
       .set("checked_us", note.checked_us)
       .set("repair_us", note.repair_us ? Json(*note.repair_us) : Json());
   return jss::with_checksum(json.text());
@@ -93,6 +101,10 @@ Result<std::optional<Note>> parse_note(std::string_view text) {
             .repair_us = json["repair_us"].as<std::int64_t>()};
   for (const jss::NoteValue& one : json["fetched_gaps"].items()) {
     note.fetched_gaps[one["gap"].text()] = one["last_seq"].number().value_or(UINT64_MAX);
+  }
+  for (const jss::NoteValue& one : json["pauses"].items()) {
+    note.pauses[one["collection"].text()] = {one["since_us"].as<std::int64_t>().value_or(0),
+                                             one["until_us"].as<std::int64_t>().value_or(0)};
   }
   return note;
 }

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "exports/database/archive_keeper.hpp"
 #include "feed/settings.hpp"
 #include "varve/file_system.hpp"
 
@@ -26,6 +27,9 @@ struct Note {
   std::int64_t checked_us = 0;  // when the last check of all segments began
   // The time that a repair was given, until its original has been removed.
   std::optional<std::int64_t> repair_us = {};
+  // The collections that are recorded again after --narrow, each with the time in between, until
+  // that is fetched.
+  std::map<std::string, exports::MissedTime> pauses = {};
 };
 
 std::string note_text(const Note& note);

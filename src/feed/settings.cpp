@@ -48,7 +48,10 @@ void combine_upkeep(ArchiveOrigin origin, const AskedSettings& asked, CombinedSe
     settings.compact_every =
         origin == ArchiveOrigin::created ? k_default_compact_every : std::chrono::hours(0);
   }
-  if (origin == ArchiveOrigin::taken_over && !asked.compact_every) {
+  const bool is_unchosen = origin == ArchiveOrigin::taken_over ||
+                           origin == ArchiveOrigin::note_lost ||
+                           settings.keep_reason == KeepReason::unknown;
+  if (is_unchosen && !asked.compact_every && settings.compact_every.count() == 0) {
     out.messages.emplace_back(
         "the archive is not compacted, so deleted records stay on disk; pass --compact-every 6h to "
         "remove them");

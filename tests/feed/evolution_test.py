@@ -192,7 +192,7 @@ class AnyDatabase:
         self.ada.put(OLD, "a", {})
         said = self.feed("--also-valid", earlier)
         self.assertIn("shows 3 row(s) again", said)
-        self.assertIn("1 of 5 records in play is invalid", said)
+        self.assertRegex(said, "1 of 5 records in play is invalid.*that this command lacks")
         self.assertEqual(self.values("select count(*) from active_org_example_alpha_play"), [1])
         query = "select count(*) from play where invalid is null"
         valid = varve("sql", self.archive, "--csv", query)

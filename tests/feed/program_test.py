@@ -225,7 +225,8 @@ class Feed(RecordTest):
         self.assertEqual((stored["collections"], stored["keep_us"]), ([LIKE, POST], 2592 * 10**9))
         (self.archive / "varve-feed.json").unlink()
         for _ in range(2):
-            self.assertRegex(self.catch_up("--table", "posts"), "warning: .*keeps everything")
+            self.assertRegex(self.catch_up("--table", "posts"),
+                             "warning: .*keeps everything.*\n.*deleted records stay on disk")
         self.assertEqual((self.note()["collections"], self.note()["keep_us"]), ([LIKE, POST], None))
         self.assertNotIn("warning: the archive",
                          self.catch_up("--table", "posts", "--narrow", "--keep", "1d"))
@@ -274,6 +275,12 @@ class Feed(RecordTest):
         self.assertFalse((self.copy / "varve-compaction.json").exists())
         self.assertEqual(len(list(self.copy.glob("varve-index/*"))), 2)
         self.assertIn('"k20"', varve("cat", self.copy, "--collection", LIKE).stdout)
+
+    def test_a_file_that_is_no_database_has_a_remedy(self):
+        self.database.write_text("oops" * 1000)
+        self.assertRegex(self.catch_up("--table", "posts", code=73),
+                         "not a database; .*restore it from its backup")
+        self.assertEqual(self.database.read_text(), "oops" * 1000)
 
     def test_it_stops_for_a_person(self):
         missing = self.directory / "unmounted"

@@ -56,6 +56,10 @@ class ArchiveKeeper {
   virtual std::optional<FetchedTimes> fetched() = 0;
   // Whether the archive gets the events of this collection.
   virtual bool records(std::string_view /*collection*/) { return true; }
+  // A time in which it did not get them, if it has earlier ones that may since be outdated.
+  virtual std::optional<MissedTime> pause_of(std::string_view /*collection*/) {
+    return std::nullopt;
+  }
   // How much a fetched event's time may differ from that of the same event in the archive.
   virtual std::chrono::microseconds time_margin() { return {}; }
 

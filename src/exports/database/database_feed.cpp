@@ -102,6 +102,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       if (!session_.writer.delivered.exists() && !missed_->admits(change, row) &&
           !resyncs_.contains(change.did)) {
         ends_in_resync_ = false;
+        repeated_.add(change, row);
         return {};
       }
     }
@@ -116,6 +117,24 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       if (change.kind == Kind::reset || resyncs_.contains(did)) {
         resyncs_[did] = DatabaseClock::now();
       }
+    }
+    return {};
+  }
+
+  // A row has missed a new column or lexicon if the archive lacked its record at that time.
+  Result<void> complete_stored_rows() {
+    for (const auto& [at, own] : repeated_.tables) {
+      const DatabaseLayout::Table& table = run_.layout.tables[at];
+      std::vector<SqlRow> rows;
+      for (const auto& [uri, found] : own.puts) {
+        rows.push_back({found.batch.get(), found.row});
+      }
+      VARVE_ASSIGN(const auto cids, session_.writer.stored_cids(table, rows, false));
+      std::erase_if(rows, [&](const SqlRow& one) {
+        const auto stored = cids.find(one.key());
+        return stored == cids.end() || stored->second != table.cid_of(one) || !table.keeps(one);
+      });
+      VARVE_TRY(session_.writer.put(table, rows, DatabaseWriter::Put::complete));
     }
     return {};
   }
@@ -188,6 +207,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     session_.place_version = moved.front();
     VARVE_TRY(session_.writer.begin());
     VARVE_TRY(session_.writer.apply(pending_));
+    VARVE_TRY(complete_stored_rows());
     VARVE_TRY(session_.writer.sweep(ended_resyncs));
     if (DatabaseClock::now() >= parent_search_at_) {
       VARVE_TRY(session_.writer.retry(WaitingRecords::Search::next_keys));
@@ -200,6 +220,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     VARVE_TRY(session_.commit(reached_));
     report_health();
     stored_ = reached_;
+    repeated_ = {};
     committed_at_ = DatabaseClock::now();
     if (pending_.count != 0) {
       run_.rejections.fatal.clear();
@@ -222,15 +243,17 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       return false;
     }
     reached_ = cursor;
+    const bool is_full = pending_.is_full() || repeated_.is_full();
     return continues_after(share_session(), State::failed) &&
-           (!pending_.is_full() || continues_after(commit({}), State::failed));
+           (!is_full || continues_after(commit({}), State::failed));
   }
 
   bool flush() override {
     if (state_ == State::failed) {
       return false;
     }
-    if (pending_.count != 0 || has_news_of_gaps() || reached_.segment != stored_.segment) {
+    if (pending_.count != 0 || repeated_.count != 0 || has_news_of_gaps() ||
+        reached_.segment != stored_.segment) {
       return continues_after(commit({}), State::failed);
     }
     report_health();
@@ -306,6 +329,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   model::Cursor stored_;
   model::Cursor reached_;  // after `pending_` and the news of the gaps
   PendingChanges pending_;
+  PendingChanges repeated_;  // fetched records that the database has had before
   // When each last restated a record.
   std::map<std::string, DatabaseClock::time_point, std::less<>> resyncs_;
   DatabaseClock::time_point filter_checked_at_;

@@ -39,8 +39,8 @@ std::string InvalidTally::warning(std::string_view table, std::string_view noun)
     named.push_back(fmt::format("{} with `{:.200}`", -count, reason));
   }
   return fmt::format(
-      "{} of {} {} in {} {} invalid, and hidden from its view: {}; if another version of the "
-      "lexicon allows them, pass its directory with --also-valid",
+      "{} of {} {} in {} {} invalid, and hidden from its view: {}; if they fit a version of the "
+      "lexicon that this command lacks, add its directory with --also-valid",
       invalid, records, noun, table, invalid == 1 ? "is" : "are", fmt::join(named, ", "));
 }
 

@@ -252,6 +252,7 @@ class DatabaseSetUp final : private FindingSink {
       warn_of_lost_start(*log);
       VARVE_TRY(miss_expired_history(extent, *log));
     }
+    miss_pauses();
     const bool takes_all = !place_ || run_.must_reconcile;
     if (takes_all) {
       VARVE_ASSIGN(const auto end, model::cursor_up_to(UINT64_MAX, extent, run_.format, *log));
@@ -334,6 +335,21 @@ class DatabaseSetUp final : private FindingSink {
                     "a new table lacks the records that the archive no longer has");
     }
     return {};
+  }
+
+  // A new table gets the records from before a pause, including those that were deleted in it.
+  void miss_pauses() {
+    for (std::size_t at = 0; at < needs_.size(); ++at) {
+      if (options_.keeper == nullptr || needs_[at] != Need::first_load) {
+        continue;
+      }
+      const std::string& collection = layout_.tables[at].collection;
+      if (const auto pause = options_.keeper->pause_of(collection)) {
+        std::string text = "the archive did not record " + collection + " for a time after ";
+        base::append_rfc3339(text, pause->since_us);
+        session_.miss(pause->since_us, pause->until_us, text);
+      }
+    }
   }
 
   // A scan cannot distinguish that loss from retention. The load reports any other fault.

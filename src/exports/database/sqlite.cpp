@@ -386,6 +386,11 @@ class SqliteDatabase final : public Database {
     if (code == SQLITE_CORRUPT) {
       failure.error().message += "; restore the database from its backup, and it will catch up";
     }
+    if (code == SQLITE_NOTADB) {
+      failure.error().message +=
+          "; if this was Varve's database, restore it from its backup, and it will catch up; "
+          "otherwise choose another file with -o";
+    }
     return failure;
   }
 

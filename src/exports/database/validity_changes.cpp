@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/ensure.hpp"
@@ -19,6 +20,51 @@ std::string change_of_view(std::int64_t hidden, std::int64_t shown) {
     return fmt::format("hides {} more row(s), and shows {} again", hidden, shown);
   }
   return shown != 0 ? fmt::format("shows {} row(s) again", shown) : "shows the same rows";
+}
+
+// The rows that the archive changes after the cursor. A load leaves those to the feed.
+Result<std::int64_t> count_outdated_rows(const DatabaseLoad& loaded, std::size_t at) {
+  if (!loaded.rows.seq_last) {
+    return 0;
+  }
+  Database& database = loaded.session.database;
+  DatabaseRun& run = loaded.session.run;
+  VARVE_TRY(database.run(
+      "create temporary table varve_outdated (table_name text, uri text primary key, did text)"));
+  const auto enter = [&](const char* column, const Database::Texts& keys) {
+    const std::string condition = fmt::format("{} {}", column, database.dialect().is_key);
+    return database.for_keys(
+        DatabaseWriter::doubting("varve_outdated", run.layout.tables[at], condition), keys);
+  };
+  PendingChanges pending;
+  const auto enter_pending = [&]() -> Result<void> {
+    Database::Texts uris = pending.tables[at].removals;
+    for (const auto& [uri, row] : pending.tables[at].puts) {
+      uris.push_back(uri);
+    }
+    VARVE_TRY(enter("uri", uris));
+    Database::Texts dids;
+    for (const auto& [did, cut] : pending.cuts) {
+      dids.push_back(did);
+    }
+    VARVE_TRY(enter("did", dids));
+    pending = {};
+    return {};
+  };
+  const auto add = [&](const model::Change& change, const store::FeedRow& row) {
+    pending.add(change, row);
+    return pending.is_full() ? enter_pending() : Result<void>();
+  };
+  Predicate later = loaded.rows;
+  later.seq_first = *loaded.rows.seq_last + 1;
+  later.seq_last.reset();
+  model::Snapshot snapshot = loaded.snapshot;
+  FindingList ignored(0);  // the feed meets any damage after the cursor
+  VARVE_TRY(run.feed.replay(snapshot, std::move(later), add, ignored));
+  VARVE_TRY(enter_pending());
+  VARVE_ASSIGN(const std::int64_t count, count_rows(database, "varve_outdated"));
+  VARVE_TRY(database.run("drop table varve_outdated"));
+  return count;
 }
 
 }  // namespace
@@ -53,13 +99,19 @@ Result<Database::Texts> count_validity_changes(const DatabaseLoad& loaded,
     if (loaded.refreshed_rows.contains(at)) {
       unchecked -= loaded.refreshed_rows.at(at);
     }
+    if (unchecked > 0) {
+      VARVE_ASSIGN(const std::int64_t outdated, count_outdated_rows(loaded, at));
+      unchecked -= outdated;
+    }
     VARVE_TRY(database.run(fmt::format("drop table varve_invalid_{}", at)));
     messages.push_back(
         fmt::format("checked the rows of {} that the archive still has against the lexicon: {} {}",
                     tables[at].name, tables[at].view, change_of_view(hidden, shown)));
     if (unchecked > 0) {
-      messages.back() +=
-          fmt::format("; {} row(s) could not be checked, and stay as they were", unchecked);
+      messages.back() += fmt::format(
+          "; {} row(s) could not be checked, and stay as they were until their records arrive "
+          "again",
+          unchecked);
     }
   }
   return messages;

@@ -66,6 +66,29 @@ class Monitor(RepairTest):
         (self.work / "moved").rename(store)
         self.monitor(store, 0)
 
+    def test_each_advice_for_a_wiped_store_ends_the_failure(self):
+        for kind in formats("arena", "tay2", "kladde"):
+            for accepts in (True, False):
+                with self.subTest(kind, accepts=accepts):
+                    store = self.work / kind
+                    self.make(kind, store, 2)
+                    self.monitor(store, 0)
+                    (kept,) = self.work.glob("backups/*")
+                    remove(store)
+                    self.varve("init", "--format", *INIT[kind], store)
+                    self.add(kind, store, 5)
+                    failure = " ".join(self.monitor(store, 2).split())
+                    self.assertIn("to accept that, rename or delete it", failure)
+                    lines = self.repair(store, "--backups", "backups", expect=0)
+                    said = " ".join(" ".join(lines).split())
+                    self.assertIn(f"to accept that, rename or delete backups/{kept.name};", said)
+                    if accepts:
+                        kept.rename(f"{kept}.kept")
+                    else:
+                        self.repair(*shlex.split(said.split("`")[1])[2:], expect=1)
+                    self.monitor(store, 0)
+                    remove(*self.work.iterdir())
+
     def test_the_option_needs_a_series_and_a_day(self):
         store, _ = self.backed_up("jss")
         self.varve("backup", store, "-o", "copy", "--keep-daily", 7, expect=64)

@@ -93,6 +93,9 @@ void warn_of_earlier_loss(const RepairSubject& store, const model::StoreHistory&
     }
     std::string text = backup.path + (is_kept ? " is kept, because it" : "") +
                        " may have records that the store has lost; ";
+    if (is_kept) {
+      text += "to accept that, rename or delete " + io::split_path(backup.path).parent + "; ";
+    }
     const bool is_unreviewed = changes.cause == Cause::unreviewed;
     if (is_unreviewed && has_more && found != Succession::renumbered &&
         keeps_original(store, history)) {

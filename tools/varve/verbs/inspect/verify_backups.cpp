@@ -109,8 +109,9 @@ Result<void> require_intact_backup(Session& session, const std::string& place) {
 
 BackupProblem unexplained_loss(const std::string& name, const std::string& reason) {
   return {"unexplained_loss",
-          fmt::format("{} is kept, because it {}; run `varve repair` on the store with --backups "
-                      "and take its next backup, or rename or delete that one",
+          fmt::format("{} is kept, because it {}; to accept that, rename or delete it; otherwise "
+                      "run `varve repair` on the store with --backups, follow its advice, and take "
+                      "the next backup",
                       name, reason)};
 }
 

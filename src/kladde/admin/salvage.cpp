@@ -270,7 +270,7 @@ class Salvage {
       CheckedPages pages(*source_.file, world_, journal.sums);
       pages.add_repairs(journal.repairs);
       compare_with_restore(files_, model::context_of(request_).compared_backup, source_,
-                           {pages, world_, state}, *damage_, report_);
+                           {pages, world_, state}, journal_.records, *damage_, report_);
     }
     return {};
   }
@@ -308,7 +308,8 @@ class Salvage {
   // Names the damaged parts of a typed file's value, and drops them if that was asked for.
   Result<void> examine_value(const State& state, const Journal& journal, const char* unnamed,
                              bool cut, FindingSink& sink) {
-    if (unnamed == nullptr && !cut && report_.verdict != Verdict::damaged && hole_bytes_ == 0) {
+    if (unnamed == nullptr && !cut && report_.verdict != Verdict::damaged && hole_bytes_ == 0 &&
+        !is_compared()) {
       return {};
     }
     CheckedPages pages(*source_.file, world_, journal.sums);

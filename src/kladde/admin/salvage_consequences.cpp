@@ -67,8 +67,15 @@ void state_lost_entries(const SalvageSource& source, const ValueDamage& damage, 
   }
   add("entries_lost", Harm::lost, Bound::exact, named.size(),
       "the document loses " + entries_text(named.size()), named);
-  add("unnamed_entries_lost", Harm::lost, Bound::at_most, nameless,
-      "the document loses up to " + entries_text(nameless) + " whose keys are lost too");
+  const std::vector<std::string>& missing = damage.only_in_backup;
+  std::string unnamed =
+      "the document loses up to " + entries_text(nameless) + " whose keys are lost too";
+  if (!missing.empty()) {
+    unnamed += "; it will lack " + entries_text(missing.size()) +
+               " of the backup, either lost or deleted since";
+  }
+  add("unnamed_entries_lost", Harm::lost, Bound::at_most, nameless, std::move(unnamed),
+      Json::Array(missing.begin(), missing.end()));
   add("fields_lost", Harm::lost, Bound::at_least, reset.size(),
       "the document loses the contents of " + count_of(reset.size(), "field") +
           ", with an unknown number of entries",

@@ -252,7 +252,27 @@ class ValueGraft {
         VARVE_TRY(take(place, *chosen[i]));
       }
     }
+    if (container.kind == ValueParts::Kind::entries) {
+      name_missing_keys(container, saved, chosen);
+    }
     return {};
+  }
+
+  // If the map still loses unknown keys, those that only the backup has are the likely ones.
+  void name_missing_keys(const ValueParts& map, const ValueParts& saved,
+                         const std::vector<const ValuePart*>& chosen) {
+    std::set<std::string_view> known;
+    bool has_unknown = false;
+    for (std::size_t i = 0; i < chosen.size(); ++i) {
+      const std::string& key = chosen[i] != nullptr ? chosen[i]->key : map.parts[i].key;
+      has_unknown = has_unknown || key.empty();
+      known.insert(key);
+    }
+    for (const ValuePart& part : saved.parts) {
+      if (has_unknown && !known.contains(part.key)) {
+        damage_.only_in_backup.push_back(part.key);
+      }
+    }
   }
 
   Result<void> take(const ValuePart& place, const ValuePart& part) {

@@ -5,42 +5,73 @@
 #include <iterator>
 #include <utility>
 
+#include "kladde/admin/salvage_overlay.hpp"
+#include "kladde/codec/record_count.hpp"
 #include "model/repair_plan.hpp"
 
 namespace varve::kladde {
 
 namespace {
 
-struct SavedValue {
-  std::vector<ValueDigest> digests;
-  bool is_newer = false;    // it has the header of a later state than the one that is salvaged
-  Json::Array undone = {};  // the paths of the changes since, as far as they can be read
+struct UndoneChanges {
+  std::vector<std::string> paths = {};
+  bool is_complete = false;
 };
 
-// A lost part of the address table may have had the root or the keys, so the backup stands in for
-// missing allocations. An entry counts as deleted only if no damage can explain its absence.
-Result<Json::Array> name_changes(const SalvageSource& source, const DocumentBytes& own,
-                                 const ValueDamage& salvaged, const DocumentBytes& saved,
-                                 const std::vector<ValueDigest>& saved_digests) {
-  const std::uint64_t max_bytes = source.load.max_memory_bytes;
-  const auto is_changed = [&saved_digests](const ValueDigest& one) {
-    return !std::ranges::binary_search(saved_digests, one);
+struct SavedValue {
+  std::vector<ValueDigest> digests = {};
+  bool is_newer = false;  // it has the header of a later state than the one that is salvaged
+  UndoneChanges undone = {};
+};
+
+// A purge or a conversion gives out all ids again, and begins a new count of records.
+bool has_ids_of(const World& own, const World& saved) {
+  const auto first_epoch = [](const World& world) {
+    return decode_record_count(world.slots.slot[world.slot], world.slots.bytes[world.slot])
+        .since_epoch;
   };
-  VARVE_ASSIGN(const auto changed, find_value_paths(own, &saved, max_bytes, is_changed));
-  Json::Array names(changed.begin(), changed.end());
-  if (source.taken.table_whole && salvaged.examined && salvaged.values.empty()) {
+  return saved.header.epoch <= own.header.epoch && first_epoch(own) == first_epoch(saved);
+}
+
+// Names nothing that may be unchanged. Values of different types cannot be compared, and an entry
+// counts as deleted only if no damage can explain its absence.
+Result<UndoneChanges> name_changes(const SalvageSource& source, const DocumentBytes& own,
+                                   const ValueDamage& salvaged, const DocumentBytes& saved,
+                                   const ValueDamage& saved_value) {
+  UndoneChanges out;
+  if (own.world.header.root_fingerprint != saved.world.header.root_fingerprint) {
+    return out;
+  }
+  std::optional<BackupOverlay> overlay;
+  if (!source.taken.table_whole) {
+    if (!has_ids_of(own.world, saved.world)) {
+      return out;
+    }
+    overlay.emplace(own, saved, saved_value);
+  }
+  const std::uint64_t max_bytes = source.load.max_memory_bytes;
+  const auto is_changed = [&saved_value](const ValueDigest& one) {
+    return !std::ranges::binary_search(saved_value.digests, one);
+  };
+  VARVE_ASSIGN(const HoledBytes types, read_with_holes(saved.pages, saved.world, saved.state,
+                                                       saved.world.header.schema_table));
+  VARVE_ASSIGN(out.paths,
+               find_value_paths(own, &types, overlay ? &*overlay : nullptr, max_bytes, is_changed));
+  out.is_complete = source.taken.table_whole && salvaged.examined && salvaged.values.empty();
+  if (out.is_complete) {
     const auto is_deleted = [&salvaged](const ValueDigest& one) {
       return !std::ranges::binary_search(salvaged.digests, one.place, {}, &ValueDigest::place);
     };
-    VARVE_ASSIGN(const auto deleted, find_value_paths(saved, nullptr, max_bytes, is_deleted));
-    names.insert(names.end(), deleted.begin(), deleted.end());
+    VARVE_ASSIGN(const auto deleted,
+                 find_value_paths(saved, nullptr, nullptr, max_bytes, is_deleted));
+    out.paths.insert(out.paths.end(), deleted.begin(), deleted.end());
   }
-  return names;
+  return out;
 }
 
 Result<SavedValue> read_saved_value(io::FileSystem& files, const std::string& path,
                                     const SalvageSource& source, const DocumentBytes& own,
-                                    const ValueDamage& salvaged) {
+                                    std::uint64_t journal_records, const ValueDamage& salvaged) {
   VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
   LoadRequest load;
   load.dialect = source.load.dialect;
@@ -53,21 +84,26 @@ Result<SavedValue> read_saved_value(io::FileSystem& files, const std::string& pa
   VARVE_ASSIGN(const Journal journal,
                replay_journal(*file, *world, load, Policy::report(ignored), state));
   CheckedPages pages(*file, *world, journal.sums);
+  const Digests digests = source.taken.table_whole ? Digests::yes : Digests::with_parts;
   VARVE_ASSIGN(ValueDamage found,
-               find_value_damage(pages, *world, state, load.max_memory_bytes, Digests::yes));
+               find_value_damage(pages, *world, state, load.max_memory_bytes, digests));
   if (!found.examined || !found.values.empty()) {
     return fail(ErrorCode::damaged, word::value, "the backup is not an intact document", path);
   }
   const Slot& header = own.world.slots.slot[world->slot];
-  SavedValue out{std::move(found.digests),
-                 world->header.epoch > own.world.header.epoch && header.valid() &&
-                     header.stored_crc == world->slots.slot[world->slot].stored_crc};
-  if (world->header.epoch <= own.world.header.epoch) {
+  const bool has_header =
+      header.valid() && header.stored_crc == world->slots.slot[world->slot].stored_crc;
+  SavedValue out{.is_newer = has_header && world->header.epoch > own.world.header.epoch};
+  const bool has_longer_journal = has_header && world->header.epoch == own.world.header.epoch &&
+                                  journal.records > journal_records;
+  // What differs in a state from before the backup is no change since.
+  if (!out.is_newer && !has_longer_journal) {
     // The counts must not depend on whether the names fit in memory.
-    if (auto names = name_changes(source, own, salvaged, {pages, *world, state}, out.digests)) {
+    if (auto names = name_changes(source, own, salvaged, {pages, *world, state}, found)) {
       out.undone = *std::move(names);
     }
   }
+  out.digests = std::move(found.digests);
   return out;
 }
 
@@ -97,10 +133,15 @@ std::optional<std::uint64_t> count_dropped(const ValueDamage& damage) {
 
 void compare_with_restore(io::FileSystem& files, const std::string& backup,
                           const SalvageSource& source, const DocumentBytes& own,
-                          const ValueDamage& salvaged, SalvageReport& report) {
-  const auto saved = read_saved_value(files, backup, source, own, salvaged);
+                          std::uint64_t journal_records, const ValueDamage& salvaged,
+                          SalvageReport& report) {
+  const auto saved = read_saved_value(files, backup, source, own, journal_records, salvaged);
   if (saved) {
-    report.detail.set("undone_by_restore", saved->undone);
+    const std::vector<std::string>& paths = saved->undone.paths;
+    report.detail.set("undone_by_restore", Json::Array(paths.begin(), paths.end()))
+        .set("is_comparison_complete", saved->undone.is_complete &&
+                                           report.verdict == Verdict::clean &&
+                                           !report.absent_unknown);
   }
   if (!saved || !salvaged.examined) {
     return;

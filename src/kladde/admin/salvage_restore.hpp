@@ -8,11 +8,13 @@
 
 namespace varve::kladde {
 
-// See SalvageContext::compared_backup. `salvaged` was found in `own`, with digests. Adds nothing to
-// `report` unless the file at `backup` is an intact document. The names go into the detail's
-// "undone_by_restore".
+// See SalvageContext::compared_backup. `salvaged` was found in `own`, with digests, after
+// `journal_records`. Adds nothing to `report` unless the file at `backup` is an intact document.
+// The counts serve to rank the two, and may be too high. The detail's "undone_by_restore" has only
+// the paths that have provably changed, and "is_comparison_complete" says whether those are all.
 void compare_with_restore(io::FileSystem& files, const std::string& backup,
                           const SalvageSource& source, const DocumentBytes& own,
-                          const ValueDamage& salvaged, SalvageReport& report);
+                          std::uint64_t journal_records, const ValueDamage& salvaged,
+                          SalvageReport& report);
 
 }  // namespace varve::kladde

@@ -7,6 +7,7 @@
 
 #include "base/checksum.hpp"
 #include "base/text_coding.hpp"
+#include "kladde/admin/salvage_overlay.hpp"
 #include "kladde/payload/resolved_value.hpp"
 #include "kladde/payload/value.hpp"
 
@@ -68,7 +69,7 @@ class DamageWalk {
   }
 
   // See find_value_paths().
-  const DocumentBytes* stand_in = nullptr;
+  const BackupOverlay* overlay = nullptr;
   std::function<bool(const ValueDigest&)> sought;
   std::vector<std::string> paths;
 
@@ -83,26 +84,32 @@ class DamageWalk {
   // From good to bad. After `unreadable`, the end of a packed value is unknown.
   enum class Health : std::uint8_t { intact, points_to_damage, unreadable };
 
-  const DocumentBytes& home_of(Id id) const {
-    return stand_in != nullptr && !own_.state.exists(id) ? *stand_in : own_;
+  bool exists(Id id) const {
+    return overlay != nullptr ? overlay->exists(id) : own_.state.exists(id);
   }
-  bool exists(Id id) const { return home_of(id).state.exists(id); }
+
+  // Whether the pointer that was passed last may be followed to a key or a container at `path`.
+  // Parts of two states can meet in an overlay, where a reused id would give a path that never was.
+  bool is_in_place(Id id, const std::string& path) const {
+    return overlay == nullptr || overlay->was_at(id, path) ||
+           (current_.contains(at_ - 1) && overlay->is_current(id));
+  }
 
   HoledBytes read(Id id) {
-    const DocumentBytes& home = home_of(id);
     HoledBytes out;
-    if (home.state.size(id) > max_bytes_) {
+    if (own_.state.size(id) > max_bytes_) {
       outcome_ = fail(ErrorCode::limit, word::limit, "an allocation exceeds --max-memory");
       return out;
     }
     if (outcome_) {
-      auto bytes = read_with_holes(home.pages, home.world, home.state, id);
+      auto bytes = overlay != nullptr ? overlay->read(id)
+                                      : read_with_holes(own_.pages, own_.world, own_.state, id);
       if (bytes) {
         return *std::move(bytes);
       }
       outcome_ = std::unexpected(std::move(bytes).error());
     }
-    out.bytes.resize(home.state.size(id));
+    out.bytes.resize(own_.state.size(id));
     return out;
   }
 
@@ -127,6 +134,9 @@ class DamageWalk {
     const bool packed = table_[type].kind == TypeKind::packed;
     const std::uint32_t content = packed ? table_[type].references.front() : type;
     if (!is_string(content)) {
+      if (!is_in_place(id, path)) {
+        return false;
+      }
       waiting_.push_back(
           {id, content, packed ? Encoding::packed : Encoding::slotted, path, is_in_entry_});
       return true;
@@ -134,7 +144,9 @@ class DamageWalk {
     if (wants_digests_) {
       digest_ = chain_digest(digest_, read(id).bytes);
     }
-    return is_whole(home_of(id).world, home_of(id).state, id) &&
+    const bool is_complete =
+        overlay != nullptr ? read(id).lost.empty() : is_whole(own_.world, own_.state, id);
+    return is_complete &&
            (!reader_->is_packed_text(type) || base::is_utf8(base::as_text(read(id).bytes)));
   }
 
@@ -405,9 +417,11 @@ class DamageWalk {
       }
       const base::ByteCursor key = rest();
       digest_ = 0;
-      const bool named =
+      const bool has_key =
           live == 1 && check(fields[1].type, Encoding::slotted, map.path) == Health::intact;
-      const std::string path = named ? path_below(map.path, key_text(fields[1].type, key)) : "";
+      const std::string path = has_key ? path_below(map.path, key_text(fields[1].type, key)) : "";
+      const bool named =
+          has_key && std::ranges::all_of(pointers_, [&](Id id) { return is_in_place(id, path); });
       const Health health =
           named ? check(fields[2].type, Encoding::slotted, path) : Health::unreadable;
       if (keep_if_intact(health, slot, Encoding::slotted, from, queued)) {
@@ -429,6 +443,9 @@ class DamageWalk {
 
   void visit(const Target& target) {
     held_ = read(target.id);
+    if (overlay != nullptr) {
+      current_ = overlay->current_offsets(target.id);
+    }
     at_ = 0;
     kept_.clear();
     is_in_entry_ = target.is_in_entry || table_[target.type].kind == TypeKind::sequence;
@@ -465,6 +482,7 @@ class DamageWalk {
   PageSet owned_;  // ids
   std::deque<Target> waiting_;
   HoledBytes held_;  // the allocation at hand
+  PageSet current_;  // its offsets that an overlay has from the latest state
   std::size_t at_ = 0;
   base::Bytes kept_;              // its bytes without the damage
   bool is_in_entry_ = false;      // its values are entries or elements, or parts of one
@@ -500,19 +518,14 @@ Result<ValueDamage> find_value_damage(CheckedPages& pages, const World& world, c
 }
 
 Result<std::vector<std::string>> find_value_paths(const DocumentBytes& document,
-                                                  const DocumentBytes* stand_in,
+                                                  const HoledBytes* saved_types,
+                                                  const BackupOverlay* overlay,
                                                   std::uint64_t max_memory_bytes,
                                                   std::function<bool(const ValueDigest&)> sought) {
   DamageWalk walk(document.pages, document.world, document.state, max_memory_bytes, Digests::yes);
-  walk.stand_in = stand_in;
+  walk.overlay = overlay;
   walk.sought = std::move(sought);
-  std::optional<HoledBytes> types;
-  if (stand_in != nullptr &&
-      stand_in->world.header.root_fingerprint == document.world.header.root_fingerprint) {
-    VARVE_ASSIGN(types, read_with_holes(stand_in->pages, stand_in->world, stand_in->state,
-                                        stand_in->world.header.schema_table));
-  }
-  VARVE_TRY(walk.run(types ? &*types : nullptr));
+  VARVE_TRY(walk.run(saved_types));
   return std::move(walk.paths);
 }
 

@@ -18,6 +18,8 @@
 
 namespace varve::kladde {
 
+class BackupOverlay;
+
 struct DamagedValue {
   enum class Part : std::uint8_t {
     value,         // the field, entry or element at the path
@@ -69,6 +71,8 @@ struct ValueDamage {
   std::vector<ValueDigest> digests;      // sorted; only on request
   std::map<Id, ValueParts> parts;        // likewise; of the allocations reached, apart from strings
   std::vector<std::string> from_backup;  // the paths of the parts that a backup has supplied
+  // The paths of the backup's entries that are not in a map which loses unknown keys.
+  std::vector<std::string> only_in_backup;
   std::string backup;
   Transaction repair;
   bool lost_types = false;
@@ -104,10 +108,10 @@ Result<ValueDamage> find_value_damage(CheckedPages& pages, const World& world, c
                                       std::uint64_t max_memory_bytes, Digests digests,
                                       const HoledBytes* saved_types = nullptr);
 // The paths of the intact entries, elements and fields whose digests are `sought`. Unless it is
-// null, `stand_in` supplies the types and each allocation that the document lacks. The two may not
-// fit together, so the paths are only a hint for the user.
+// null, `overlay` supplies the bytes, and a key or a container counts only if it is in its place.
 Result<std::vector<std::string>> find_value_paths(const DocumentBytes& document,
-                                                  const DocumentBytes* stand_in,
+                                                  const HoledBytes* saved_types,
+                                                  const BackupOverlay* overlay,
                                                   std::uint64_t max_memory_bytes,
                                                   std::function<bool(const ValueDigest&)> sought);
 // As find_value_damage() for a world of `file`, after its journal.

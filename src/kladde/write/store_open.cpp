@@ -11,6 +11,7 @@
 #include "io/watched_file.hpp"
 #include "kladde/read/epoch_pin.hpp"
 #include "kladde/write/store_core.hpp"
+#include "model/repair_advice.hpp"
 
 namespace varve::kladde {
 
@@ -75,12 +76,16 @@ Result<std::unique_ptr<Store>> StoreCore::open(io::FileSystem& files, const std:
   auto core = std::make_unique<StoreCore>(std::move(file), path, checked, use.cache_pages);
   core->signals = signals;
   core->short_pauses = use.short_pauses;
-  const auto loaded =
+  auto loaded =
       options.read_only ? load_snapshot(*core) : load_for_writing(files, *core, use.defer_fold);
   if (!loaded && io::is_out_of_space(loaded.error()) && !use.defer_fold) {
     // The fold needs space, but reading does not. The failure may have poisoned the handle.
     core.reset();
     return open(files, path, options, {use.cache_pages, use.stay_pinned, use.short_pauses, true});
+  }
+  if (!loaded && loaded.error().reason == word::not_kladde) {
+    loaded.error().message +=
+        "; if it was one, `" + model::repair_command(path) + " --backups DIR` restores it";
   }
   VARVE_TRY(loaded);
   if (!use.stay_pinned) {

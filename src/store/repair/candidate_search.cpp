@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -150,33 +149,21 @@ class CandidateSearch {
     }
   }
 
-  // Each of a document's two states may show changes that damage hides in the other. A salvage that
-  // is too risky to keep can still name them, so that the user can enter them again.
+  // A salvage that is too risky to keep can still name the changes, so that the user can enter them
+  // again.
   void name_undone_changes(const RepairWays& ways, const StoreBackup& backup) {
     if (!store_.traits().counts_entries) {
       return;
     }
-    std::set<std::string> paths;
+    std::vector<const model::SalvageTrial*> trials;
     for (const RepairWay& way : ways.all()) {
-      if (!way.trial) {
-        continue;
-      }
-      for (const Json& path : changes_undone_by_restore(*way.trial, backup.path)) {
-        paths.insert(*path.as_text());
+      if (way.trial) {
+        trials.push_back(&*way.trial);
       }
     }
-    if (paths.empty()) {
-      return;
+    if (auto undone = changes_undone_by_restore(trials, backup.path)) {
+      plan_.add_harm(*std::move(undone));
     }
-    std::vector<Consequence>& all = plan_.report.consequences;
-    const std::uint64_t count =
-        std::max<std::uint64_t>(paths.size(), count_of_effect(all, Effect::changes_undone));
-    std::erase_if(all, [](const auto& one) { return is_effect(one, Effect::changes_undone); });
-    plan_.add_harm({"changes_undone", Harm::lost, Bound::at_least, count,
-                    "the restore undoes the changes to " +
-                        model::count_of(count, "entry", "entries") +
-                        ", and to any that are damaged",
-                    Json::Array(paths.begin(), paths.end())});
   }
 
   Result<void> check_salvage() const {

@@ -2,6 +2,7 @@
 #include "store/repair/restore_count.hpp"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "engine/backup/shared_history.hpp"
@@ -38,9 +39,7 @@ std::optional<RestoreCount> count_restored_entries(const model::SalvageTrial& sa
   RestoreCount count;
   for (Consequence one : report ? report->consequences : std::vector<Consequence>()) {
     if (one.code == model::k_restore_undoes) {
-      one.code = "changes_undone";
       count.undone = one.count;
-      count.consequences.push_back(std::move(one));
     } else if (one.code == model::k_restore_regains) {
       count.regained = one.count;
       count.consequences.push_back(std::move(one));
@@ -50,6 +49,43 @@ std::optional<RestoreCount> count_restored_entries(const model::SalvageTrial& sa
     return std::nullopt;
   }
   return count;
+}
+
+// Each of a document's two states may show changes that damage hides in the other.
+std::optional<Consequence> undone_changes_in(std::span<const SalvageReport> comparisons) {
+  std::set<std::string> paths;
+  bool is_compared = false;
+  bool is_complete = true;
+  for (const SalvageReport& report : comparisons) {
+    if (const Json* const found = report.detail.find("undone_by_restore")) {
+      is_compared = true;
+      is_complete = is_complete && *report.detail.find("is_comparison_complete")->as_bool();
+      for (const Json& path : *found->as_array()) {
+        paths.insert(*path.as_text());
+      }
+    }
+  }
+  if (!is_compared || (is_complete && paths.empty())) {
+    return std::nullopt;
+  }
+  Consequence out{
+      "changes_undone",
+      model::Harm::lost,
+      model::Bound::exact,
+      paths.size(),
+      "the restore undoes the changes to " + model::count_of(paths.size(), "entry", "entries"),
+      Json::Array(paths.begin(), paths.end())};
+  if (is_complete) {
+    return out;
+  }
+  out.bound = model::Bound::at_least;
+  if (paths.empty()) {
+    out.message =
+        "damage or a conversion hides which entries have changed since the backup, if any";
+  } else {
+    out.message += ", and to any that the damage hides";
+  }
+  return out;
 }
 
 // The numbers [first, end) of a backup's records, and of the store's as far as they are known.
@@ -186,11 +222,28 @@ std::optional<RestoreCount> count_restore(const Format& format, const std::strin
   return count_restored_records(format, path, salvage, backup).value_or(std::nullopt);
 }
 
-Json::Array changes_undone_by_restore(const model::SalvageTrial& salvage,
-                                      const std::string& backup) {
-  const auto report = compare_document(salvage, backup);
-  const Json* const paths = report ? report->detail.find("undone_by_restore") : nullptr;
-  return paths != nullptr ? *paths->as_array() : Json::Array();
+std::optional<Consequence> changes_undone_by_restore(
+    std::span<const model::SalvageTrial* const> ways, const std::string& backup) {
+  std::vector<SalvageReport> comparisons;
+  for (const model::SalvageTrial* const way : ways) {
+    if (auto report = compare_document(*way, backup)) {
+      comparisons.push_back(*std::move(report));
+    }
+  }
+  return undone_changes_in(comparisons);
+}
+
+std::optional<Consequence> changes_undone_by_restore(const Format& format, io::FileSystem& files,
+                                                     const std::string& path,
+                                                     SalvageRequest request,
+                                                     const std::string& backup) {
+  model::change_context(request).compared_backup = backup;
+  FindingList ignored(0);
+  const auto report = format.salvage(files, path, request, ignored);
+  if (!report) {
+    return std::nullopt;  // a restore needs nothing of the store, and states its loss anyway
+  }
+  return undone_changes_in({&*report, 1});
 }
 
 }  // namespace varve::store

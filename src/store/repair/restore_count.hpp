@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -28,9 +29,15 @@ std::optional<RestoreCount> count_restore(const Format& format, const std::strin
                                           const model::SalvageTrial& salvage,
                                           const std::string& backup);
 
-// The paths of a document's entries that differ from the backup's, as far as this dry run can read
-// them. It need not be a salvage that is fit to keep.
-Json::Array changes_undone_by_restore(const model::SalvageTrial& salvage,
-                                      const std::string& backup);
+// What the restore of `backup` undoes in a document, with the paths of the entries. Each of `ways`
+// is a dry run, which need not be fit to keep. Unset if nothing has changed, or if none of them
+// finds a document to compare.
+std::optional<Consequence> changes_undone_by_restore(
+    std::span<const model::SalvageTrial* const> ways, const std::string& backup);
+// The same for a document at `path` of which there is no dry run yet.
+std::optional<Consequence> changes_undone_by_restore(const Format& format, io::FileSystem& files,
+                                                     const std::string& path,
+                                                     SalvageRequest request,
+                                                     const std::string& backup);
 
 }  // namespace varve::store

@@ -10,6 +10,7 @@
 #include "store/repair/execute.hpp"
 #include "store/repair/joined_jobs.hpp"
 #include "store/repair/repair_backups.hpp"
+#include "store/repair/restore_count.hpp"
 
 namespace varve::store {
 
@@ -74,6 +75,20 @@ std::unexpected<Error> refuse(const RepairSubject& store, const Evidence& found,
   return damaged("the store cannot be repaired, and is unchanged: " + why);
 }
 
+// No salvage is tried for a backup that the operator has named. An unreadable store must not stop
+// its restore, so the errors of this comparison are not watched.
+void add_changes_since_named_backup(const RepairSubject& store, RepairPlan& plan) {
+  if (store.request.restore.empty() || plan.report.method != RepairMethod::restore ||
+      !store.traits().counts_entries || !store.held) {
+    return;
+  }
+  if (auto undone =
+          changes_undone_by_restore(store.format, store.files.inner(), store.path,
+                                    store.salvage_request({}), plan.report.backups_used.front())) {
+    plan.add_harm(*std::move(undone));
+  }
+}
+
 bool has_consent(const RepairRequest& request, const RepairReport& plan) {
   if (!request.consent.covers(plan.needs)) {
     return request.confirm && request.confirm(plan);
@@ -95,6 +110,7 @@ Result<RepairPlan> plan_repair(RepairSubject& store, const std::string& path) {
   }
   evidence.candidate.report.steps = std::move(decision.steps);
   evidence.candidate.report.verdict = evidence.situation.verdict;
+  add_changes_since_named_backup(store, evidence.candidate);
   finish_plan(store, evidence.candidate);
   return std::move(evidence.candidate);
 }

@@ -251,6 +251,131 @@ TEST_F(DocumentRepair, ARestoreNamesTheChangesThatItGivesUp) {
   EXPECT_GT(restores, 0);
 }
 
+TEST_F(DocumentRepair, AnEmptiedDocumentNamesTheRepair) {
+  must(files.put("/d", base::Bytes()));
+  const Error error = Stock::open_evolving(files, "/d").error();
+  EXPECT_EQ(error.code, ErrorCode::not_a_store);
+  EXPECT_THAT(error.message, ::testing::HasSubstr("`varve repair /d --backups DIR`"));
+}
+
+// Each change frees the id of an account's note, which a later key or note takes.
+class RepairedAccounts : public DocumentRepair {
+ protected:
+  using Paths = std::set<std::string>;
+
+  Paths change(int from, int to, int accounts = 200) {
+    Stock stock = add(0, 0);
+    Paths changed;
+    for (int number = from; number < to; ++number) {
+      const std::string key = "account" + std::to_string(number * 7 % accounts);
+      const std::string note = std::string(number % 90, 'n') + std::to_string(number);
+      if (stock.root().at(key).get()) {
+        must(stock.root().erase(key));
+      }
+      must(stock.root().put(key, note));
+      changed.insert('/' + key);
+      if (number % 300 == 0) {
+        must(stock.flush());
+      }
+    }
+    must(stock.close());
+    return changed;
+  }
+  void back_up() { must(kladde().backup(files, "/d", "/b", {})); }
+  RepairReport plan(RepairRequest request) {
+    request.dry_run = true;
+    request.files = &files;
+    return must(repair("/d", request));
+  }
+  // The consequence with this code in the plan for each damaged page.
+  std::vector<Consequence> for_each_page(std::string_view code) {
+    const base::Bytes intact = must(files.get("/d"));
+    std::vector<Consequence> out;
+    for (std::size_t at = 2 * k_page_bytes; at < intact.size(); at += k_page_bytes) {
+      zero(at);
+      const RepairReport report = plan({.backups = "/b"});
+      must(files.rot("/d", 0, intact));
+      const auto found = std::ranges::find(report.consequences, code, &Consequence::code);
+      if (found != report.consequences.end() &&
+          (report.method == RepairMethod::restore) == (code == "changes_undone")) {
+        out.push_back(*found);
+      }
+    }
+    return out;
+  }
+  static Paths paths_of(const Consequence& one) {
+    Paths out;
+    for (const Json& path : one.items) {
+      out.insert(*path.as_text());
+    }
+    return out;
+  }
+};
+
+TEST_F(RepairedAccounts, ALostTablePageAddsNoChangeThatWasNotMade) {
+  for (const int end : {1520, 1850}) {
+    std::ignore = files.erase("/d");
+    std::ignore = files.erase("/b");
+    change(0, 1500, 1000);
+    back_up();
+    const Paths changed = change(1500, end, 1100);
+    const std::vector<Consequence> all = for_each_page("changes_undone");
+    EXPECT_FALSE(all.empty());
+    for (const Consequence& undone : all) {
+      EXPECT_THAT(paths_of(undone), ::testing::IsSubsetOf(changed));
+      EXPECT_EQ(undone.count, undone.items.size());
+    }
+  }
+}
+
+TEST_F(RepairedAccounts, NewIdsAreNoChange) {
+  change(0, 700, 600);
+  back_up();
+  must(add(0, 0).purge());
+  const std::vector<Consequence> all = for_each_page("changes_undone");
+  EXPECT_FALSE(all.empty());
+  for (const Consequence& undone : all) {
+    EXPECT_EQ(undone.count, 0U) << undone.message;
+  }
+}
+
+TEST_F(RepairedAccounts, TheRestoreOfANamedBackupListsEachChange) {
+  change(0, 300);
+  back_up();
+  EXPECT_FALSE(counts(plan({.restore = "/b"}).consequences).contains("changes_undone"));
+  Paths changed = change(300, 320, 220);
+  {
+    Stock stock = add(0, 0);
+    must(stock.root().erase("account1"));
+    changed.insert("/account1");
+  }
+  const RepairReport report = plan({.restore = "/b"});
+  const auto undone = std::ranges::find(report.consequences, "changes_undone", &Consequence::code);
+  ASSERT_NE(undone, report.consequences.end());
+  EXPECT_EQ(paths_of(*undone), changed);
+  EXPECT_EQ(undone->bound, model::Bound::exact);
+}
+
+TEST_F(RepairedAccounts, AConversionIsNoChange) {
+  using Narrow = Document<std::map<std::string, std::int32_t>>;
+  using Wide = Document<std::map<std::string, std::int64_t>>;
+  must(must(Narrow::create(files, "/d")).root().put("one", 1));
+  back_up();
+  must(must(Wide::open_evolving(files, "/d")).close());
+  EXPECT_EQ(counts(plan({.restore = "/b"}).consequences).at("changes_undone"), 0U);
+}
+
+TEST_F(RepairedAccounts, TheBackupNamesTheKeysThatAreLost) {
+  change(0, 400);
+  back_up();
+  const Paths changed = change(400, 420);
+  Paths named;
+  for (const Consequence& lost : for_each_page("unnamed_entries_lost")) {
+    named.merge(paths_of(lost));
+  }
+  EXPECT_THAT(named, ::testing::Contains(::testing::AnyOfArray(changed)));
+}
+
 TEST_F(DocumentRepair, OnAFullDiskALostHeaderIsSavedBeforeTheFirstChange) {
   add_in_two_runs();
   zero(world().slot * k_page_bytes);

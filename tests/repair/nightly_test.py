@@ -94,6 +94,95 @@ class Routine(unittest.TestCase):
                              {"mailer": {"place": 0, "lag": 55}})
             self.assertEqual(varve.repair("wal", "b")["consequences"], [])
 
+    def take(self, name, count):
+        with varve.Consumer("wal", name) as consumer:
+            self.assertEqual(len(consumer.read_batch(limit=count)), count)
+            consumer.commit()
+
+    def places(self):
+        consumers = json.loads(self.varve("info", "wal", "--json"))["detail"]["consumers"]
+        return {name: one["place"] for name, one in consumers.items()}
+
+    def register_again(self):
+        """Returns the plan's sentences."""
+        self.log.close()
+        self.assertEqual(varve.repair("wal", "b")["outcome"], "needs_consent")
+        report = varve.repair("wal", "b", yes=True)
+        return " ".join(one["message"] for one in report["consequences"])
+
+    def test_a_consumer_of_a_deleted_directory_continues_at_its_place_in_the_backup(self):
+        self.take("audit", 1)
+        self.take("mailer", 30)
+        self.night()
+        self.take("mailer", 5)
+        shutil.rmtree("wal/consumers")
+        self.assertIn("again at record 30", self.register_again())
+        self.assertEqual(self.places(), {"audit": 1, "mailer": 30})
+        self.take("mailer", 9)
+        self.assertNotIn("missed", self.varve("backup", "wal", "--into", "b", "--json"))
+
+    def test_truncations_since_the_backup_lower_such_a_place(self):
+        for cuts, place in (([20], 20), ([20, 25], 0)):
+            with self.subTest(cuts):
+                self.log.close()
+                subprocess.run(["rm", "-rf", "wal", "b"], check=True)
+                with varve.open_log("wal") as log:
+                    log.append_batch([b"same"] * 40)
+                    self.take("mailer", 30)
+                    self.night()
+                    for cut in cuts:
+                        log.truncate_from(cut)
+                        log.append_batch([b"same"] * 20)
+                shutil.rmtree("wal/consumers")
+                self.register_again()
+                self.assertEqual(self.places(), {"mailer": place})
+
+    def test_a_repair_names_the_records_that_such_a_consumer_may_have_missed(self):
+        self.take("audit", 10)
+        backup = self.night()
+        shutil.rmtree("wal/consumers")
+        self.log.drop_before_number(30)
+        self.assertRegex(self.register_again(), f"records 10 to 29, so keep .*{backup.name}")
+        self.assertEqual(self.places(), {"audit": 30})
+
+    def test_a_directory_that_another_consumer_has_created_again_still_counts_as_deleted(self):
+        def birth(path):
+            return float(subprocess.check_output(["stat", "-c", "%.9W", path]).replace(b",", b"."))
+        if not birth("wal"):
+            self.skipTest("the file system has no creation times")
+        for name in "audit", "mailer", "retired":
+            self.take(name, 10)
+        self.night()
+        self.varve("recover", "--remove-consumer=retired", "wal")
+        self.log.close()
+        self.assertEqual(varve.repair("wal", "b")["outcome"], "healthy")
+        saved = birth(self.night() / "wal/consumers")
+        while birth("wal/consumers") <= saved:  # the file system's clock is coarse
+            shutil.rmtree("wal/consumers")
+            self.take("mailer", 20)
+        self.register_again()
+        self.assertEqual(self.places(), {"audit": 10, "mailer": 20})
+
+    def test_a_repair_that_renumbers_asks_for_a_new_backup(self):
+        self.log.close()
+        rot(Path("wal/seg_1.bin"))
+        self.assertIn("take a new backup", varve.repair("wal", yes=True)["summary"])
+
+    def test_verify_does_not_send_its_reader_to_verify(self):
+        varve.Consumer("wal", "mailer").close()
+        self.log.close()
+        Path("wal/consumers/mailer.place").write_bytes(b"damaged")
+        said = self.varve("verify", "wal", "--json")
+        self.assertIn("--rewind-consumer=mailer", said)
+        self.assertNotIn("varve verify", said)
+
+    def test_a_log_without_its_pointer_names_the_repair(self):
+        with varve.open_log("outbox") as log:
+            log.append_batch([b"one", b"two"])
+            log.truncate_from(1)
+        Path("outbox/CURRENT").unlink()
+        self.assertRaisesRegex(varve.Error, "run `varve repair`", varve.open_log, "outbox")
+
     def test_a_backup_names_each_missing_consumer_once(self):
         def warning():
             report = json.loads(self.varve("backup", "wal", "--into", "b", "--json"))

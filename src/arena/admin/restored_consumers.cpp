@@ -2,9 +2,13 @@
 #include "arena/admin/restored_consumers.hpp"
 
 #include <algorithm>
+#include <array>
 
 #include "arena/codec/layout.hpp"
 #include "arena/log/consumer_file.hpp"
+#include "arena/read/small_file.hpp"
+#include "io/access.hpp"
+#include "io/small_file.hpp"
 
 namespace varve::arena {
 
@@ -21,6 +25,42 @@ std::optional<std::int64_t> registration_time_ns(const io::Directory& log,
   }
   const auto marker = (*directory)->identity_of(name + ".registered");
   return marker ? std::optional(marker->modified_ns) : std::nullopt;
+}
+
+// A removal leaves the directory. If that was deleted, the next consumer to start has created it
+// again, so it is newer than the backup's. A copy of the log has a newer manifest too.
+bool was_directory_deleted(const io::Directory& backup, const io::Directory& store) {
+  if (!store.identity_of(k_consumers_directory)) {
+    return true;
+  }
+  const auto saved = io::birth_of(backup, std::string(k_consumers_directory));
+  const auto directory = io::birth_of(store, std::string(k_consumers_directory));
+  const auto manifest = io::birth_of(store, std::string(k_manifest_name));
+  if (!saved || !directory || !manifest) {
+    return false;  // the consumer is still named in a warning
+  }
+  return *manifest != 0 && *manifest <= *saved && *saved < *directory;
+}
+
+// Empty if the log has no such file.
+Result<std::string> text_of_note(const io::Directory& log, std::string_view name) {
+  constexpr std::uint64_t k_max_note_bytes = 4096;
+  const auto file = log.open_file(name, io::OpenMode::read);
+  if (!file && is_missing(file.error())) {
+    return std::string();
+  }
+  VARVE_TRY(file);
+  return io::read_up_to(**file, k_max_note_bytes);
+}
+
+// Each drop changes one of these two files.
+bool may_have_dropped_since(const io::Directory& backup, const io::Directory& store) {
+  return std::ranges::any_of(std::array{k_pointer_name, k_first_record_name},
+                             [&](std::string_view name) {
+                               const auto then = text_of_note(backup, name);
+                               const auto now = text_of_note(store, name);
+                               return !then || !now || *then != *now;
+                             });
 }
 
 std::vector<IntentChange> compare_consumers(const io::Directory& backup,
@@ -44,10 +84,9 @@ std::vector<IntentChange> compare_consumers(const io::Directory& backup,
   };
   add_only_in(*now, *saved, IntentChange::Kind::consumer_kept);
   add_only_in(*saved, *now, IntentChange::Kind::consumer_returns);
-  // A removal leaves the directory.
-  if (now->empty() && !store.identity_of(k_consumers_directory)) {
+  if (!changes.empty() && was_directory_deleted(backup, store)) {
     for (IntentChange& change : changes) {
-      change.is_lost = true;
+      change.is_lost = change.kind == IntentChange::Kind::consumer_returns;
     }
   }
   for (const PlaceFile& place : *now) {
@@ -55,9 +94,9 @@ std::vector<IntentChange> compare_consumers(const io::Directory& backup,
     if (older != saved->end() && (!place.is_intact || older->saved != place.saved)) {
       changes.push_back({IntentChange::Kind::consumer_repeats, place.name});
       const auto then = registration_time_ns(backup, place.name);
-      changes.back().is_registered_again = place.saved && older->saved &&
-                                           place.saved->number > older->saved->number && then &&
-                                           registration_time_ns(store, place.name) > then;
+      changes.back().is_registered_again =
+          place.saved && older->saved && place.saved->number > older->saved->number && then &&
+          registration_time_ns(store, place.name) > then && may_have_dropped_since(backup, store);
     }
   }
   std::ranges::sort(changes, {}, &IntentChange::name);

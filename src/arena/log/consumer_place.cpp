@@ -16,6 +16,7 @@
 #include "engine/files/pinning_view.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"
+#include "model/lost_consumer.hpp"
 
 namespace varve::arena {
 
@@ -25,7 +26,7 @@ std::unexpected<Error> unusable_place(const PlaceFile& file, const std::string& 
                                       std::string_view why) {
   return fail(
       ErrorCode::damaged, k_consumer_place,
-      fmt::format("consumer {0} cannot continue, because {1}; if `varve verify` finds an error, "
+      fmt::format("consumer {0} cannot continue, because {1}; if the log itself is damaged, "
                   "run `varve repair` first, and otherwise run `varve recover "
                   "--rewind-consumer={0} {2}` to continue at the log's first record",
                   file.name, why, base::shell_word(path)),
@@ -132,6 +133,39 @@ Result<WriteReport> rewind_consumer(const StoreMap& map, const std::string& name
     model::add_consequence(report.detail,
                            {"records_repeat", model::Harm::changed, model::Bound::at_most, count,
                             "the consumer repeats up to " + model::count_of(count, "record")});
+  }
+  return report;
+}
+
+// The consumer has taken every record before the place that a backup has saved. A truncation since
+// then lowers that place as it lowers any other, and the CRC exposes another history.
+Result<WriteReport> register_lost_consumer(const StoreMap& map, const std::string& name,
+                                           const io::Directory& backup, bool dry_run) {
+  VARVE_TRY(require_bare_log(map));
+  VARVE_ASSIGN(const auto places, read_places(backup));
+  const NumberedLog log = NumberedLog::of(map);
+  WriteReport report;
+  report.dry_run = dry_run;
+  SavedPlace initial;
+  const auto older = std::ranges::find(places, name, &PlaceFile::name);
+  const std::uint64_t truncations = truncations_of(log.generation).count();
+  // The generation's name is only sure to have the last truncation, and the fence is lost.
+  if (older != places.end() && older->is_valid() && truncations <= older->saved->truncations + 1) {
+    const auto place = judge_place(*older, log);
+    if (!place && place.error().reason != k_consumer_place) {
+      return std::unexpected(place.error());
+    }
+    if (place && place->is_verified) {
+      initial.number = place->number;
+      initial.crc_before = place->crc_before;
+      initial.truncations = truncations;
+      report.detail.set("saved_place", older->number_in(log.generation));
+    }
+  }
+  report.detail.set("place", std::max(initial.number, log.first_number));
+  if (!dry_run) {
+    VARVE_TRY(make_generation_durable(map));
+    VARVE_TRY(lock_place(*map.arena, name, PlaceUse::resume, initial));
   }
   return report;
 }
@@ -341,7 +375,7 @@ Result<std::vector<WriteReport::Action>> fence_before_recovery(const StoreMap& m
 
 Result<WriteReport> change_consumer(io::FileSystem& files, const std::string& path,
                                     const WriteRequest& request) {
-  const auto rewound = request.options.find("rewind-consumer");
+  const auto rewound = request.options.find(model::k_rewind_consumer_option);
   const auto removed = request.options.find("remove-consumer");
   const bool removes = removed != request.options.end();
   if (removes == (rewound != request.options.end())) {
@@ -349,8 +383,15 @@ Result<WriteReport> change_consumer(io::FileSystem& files, const std::string& pa
                 "give either --rewind-consumer or --remove-consumer", path);
   }
   VARVE_ASSIGN(const StoreMap map, map_bare_log(files, path));
-  return removes ? remove_consumer(map, removed->second, request.dry_run)
-                 : rewind_consumer(map, rewound->second, request.dry_run);
+  if (removes) {
+    return remove_consumer(map, removed->second, request.dry_run);
+  }
+  if (const auto from = request.options.find(model::k_place_from_option);
+      from != request.options.end()) {
+    VARVE_ASSIGN(const auto backup, files.open_directory(from->second));
+    return register_lost_consumer(map, rewound->second, *backup, request.dry_run);
+  }
+  return rewind_consumer(map, rewound->second, request.dry_run);
 }
 
 Result<ConsumerSurvey> survey_consumers(io::FileSystem& files, const StoreMap& mapped) {

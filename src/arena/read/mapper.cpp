@@ -421,7 +421,8 @@ class Mapper {
       }
       return;
     }
-    damaged("segments-missing", map_.live_prefix, "there is no segment");
+    damaged("segments-missing", map_.live_prefix,
+            "there is no segment; run `varve repair`, with --backups DIR if you have any");
   }
 
   io::FileSystem& files_;

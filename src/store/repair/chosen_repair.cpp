@@ -19,6 +19,7 @@
 #include "engine/replace/event_journal.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
+#include "model/lost_consumer.hpp"
 #include "store/repair/backup_warnings.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/salvaged_backup.hpp"
@@ -31,24 +32,56 @@ namespace {
 using model::Bound;
 using model::Harm;
 
+// Where a consumer that is registered again continues.
+Result<std::string> new_place_text(const RepairSubject& store, const RepairPlan& plan,
+                                   const std::string& consumer) {
+  const std::string at_first = "at the first record";
+  if (plan.places_from.empty()) {
+    return at_first;
+  }
+  const auto tried = register_consumer(store, consumer, plan.places_from, true);
+  if (!tried && shows_broken_store(tried.error())) {
+    return at_first;  // no method can repair this log, and the refusal will say why
+  }
+  VARVE_TRY(tried);
+  const Json* const saved_place = tried->detail.find("saved_place");
+  if (saved_place == nullptr) {
+    return at_first;
+  }
+  const std::uint64_t saved = *saved_place->as_uint64();
+  const std::uint64_t place = *tried->detail.find("place")->as_uint64();
+  if (saved < place) {
+    return fmt::format(
+        "{}; unless it had taken them, it has missed the dropped records {} to {}, so keep {}",
+        at_first, saved, place - 1, plan.places_from);
+  }
+  return fmt::format("at record {}, from its place in the backup", place);
+}
+
 // Until they are registered again, the writer may drop records that they have not taken.
-void plan_lost_consumers(const RepairSubject& store, RepairPlan& plan) {
+Result<void> plan_lost_consumers(const RepairSubject& store, RepairPlan& plan) {
   const StoreBackup* const newest = store.newest_good_backup();
   if (newest == nullptr) {
-    return;
+    return {};
+  }
+  // A damaged log cannot verify a place.
+  if (plan.report.method == RepairMethod::none) {
+    plan.places_from = newest->path;
   }
   for (const model::IntentChange& change :
        model::intent_changes(store.format, store.files, newest->path, store.path)) {
     if (change.is_lost && !newest->changes.may_have_lost_records()) {
       plan.lost_consumers.push_back({model::IntentChange::Kind::consumer_kept, change.name});
-      plan.add_harm({"consumer_rewound", Harm::changed, Bound::at_least, 0,
-                     "consumer " + change.name +
-                         " has lost its files, so it is registered again at the first record"});
+      VARVE_ASSIGN(const std::string where, new_place_text(store, plan, change.name));
+      plan.add_harm(
+          {"consumer_rewound", Harm::changed, Bound::at_least, 0,
+           "consumer " + change.name + " has lost its files, so it is registered again " + where});
     } else if (std::string warning = model::lost_consumer_warning(change, newest->changes);
                !warning.empty()) {
       plan.passed_over.push_back({"follow_up", Harm::none, Bound::exact, 1, std::move(warning)});
     }
   }
+  return {};
 }
 
 // A missing store cannot show how far its consumers had come since the backup.
@@ -66,10 +99,10 @@ Result<void> plan_repeats(const RepairSubject& store, RepairPlan& plan, const St
   return {};
 }
 
-void plan_rewinds(const RepairSubject& store, RepairPlan& plan) {
+Result<void> plan_rewinds(const RepairSubject& store, RepairPlan& plan) {
   const model::IntentRules* const rules = store.format.descriptor().intent;
   if (rules == nullptr || rules->lost_places == nullptr) {
-    return;
+    return {};
   }
   // A restore brings the backup's places, which may have been lost already.
   const bool restores = plan.report.method == RepairMethod::restore;
@@ -88,8 +121,9 @@ void plan_rewinds(const RepairSubject& store, RepairPlan& plan) {
                        " has lost its place, so it continues at the first record"});
   }
   if (!restores) {
-    plan_lost_consumers(store, plan);
+    VARVE_TRY(plan_lost_consumers(store, plan));
   }
+  return {};
 }
 
 void plan_for_other_files(const RepairSubject& store, RepairPlan& plan) {
@@ -194,6 +228,14 @@ void RepairPlan::use_backup(const StoreBackup& backup) {
   if (backup.created_us != 0) {
     report.backup_time_us = static_cast<std::int64_t>(backup.created_us);
   }
+}
+
+Result<WriteReport> register_consumer(const RepairSubject& store, const std::string& name,
+                                      const std::string& backup, bool dry_run) {
+  WriteRequest request = store.write_request(dry_run);
+  request.options.emplace(model::k_rewind_consumer_option, name);
+  request.options.emplace(model::k_place_from_option, backup);
+  return store.format.recover(store.files, store.path, request);
 }
 
 Consequence loss_of_missing_store(const RepairSubject& store) {
@@ -324,7 +366,7 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
 }
 
 Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan) {
-  plan_rewinds(store, plan);
+  VARVE_TRY(plan_rewinds(store, plan));
   state_warnings(plan);
   plan_for_other_files(store, plan);
   plan_settings_after_restore(store, plan);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "engine/backup/intent.hpp"
@@ -19,9 +20,10 @@ struct RepairPlan {
   std::vector<Finding> warnings;  // of a store that is left alone, or of the restored one
   std::vector<model::LostPlace> rewinds;
   std::vector<model::IntentChange> lost_consumers;  // for IntentRules::keep
-  bool fills_settings = false;                      // after the restore, from another backup
-  bool has_backup_faults = false;                   // so the restored store will have them too
-  bool joins_jobs = false;                          // see joined_jobs.hpp
+  std::string places_from;  // the backup that has their places; if empty, they get the first record
+  bool fills_settings = false;     // after the restore, from another backup
+  bool has_backup_faults = false;  // so the restored store will have them too
+  bool joins_jobs = false;         // see joined_jobs.hpp
 
   void add_harm(Consequence consequence);
   // Older backups follow newer ones.
@@ -40,6 +42,10 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
 Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan);
 // For the steps in its report: sorts the consequences, and sets the command that consents to them.
 void finish_plan(const RepairSubject& store, RepairPlan& plan);
+
+// At its place in `backup`; see model::k_place_from_option.
+Result<WriteReport> register_consumer(const RepairSubject& store, const std::string& name,
+                                      const std::string& backup, bool dry_run);
 
 Consequence loss_of_missing_store(const RepairSubject& store);
 

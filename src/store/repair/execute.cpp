@@ -189,6 +189,17 @@ Result<void> repair_restored(const RepairSubject& restored, const RepairPlan& re
   return {};
 }
 
+Result<void> register_consumers(const RepairSubject& store, const RepairPlan& plan) {
+  if (plan.places_from.empty()) {
+    VARVE_ASSIGN(const auto root, store.files.open_directory(store.path));
+    return store.format.descriptor().intent->keep(*root, plan.lost_consumers);
+  }
+  for (const model::IntentChange& lost : plan.lost_consumers) {
+    VARVE_TRY(register_consumer(store, lost.name, plan.places_from, false));
+  }
+  return {};
+}
+
 Result<void> rewind_consumers(const RepairSubject& store, const RepairPlan& plan) {
   for (const model::LostPlace& place : plan.rewinds) {
     WriteRequest rewind = store.write_request(false);
@@ -220,10 +231,8 @@ Result<void> run_step(RepairSubject& store, RepairPlan& plan, RepairStep step) {
       return repair_restored(store, plan, {});
     case RepairStep::fill_restored:
       return repair_restored(store, plan, store.request.backups);
-    case RepairStep::register_consumers: {
-      VARVE_ASSIGN(const auto root, store.files.open_directory(store.path));
-      return store.format.descriptor().intent->keep(*root, plan.lost_consumers);
-    }
+    case RepairStep::register_consumers:
+      return register_consumers(store, plan);
     case RepairStep::rewind_consumers:
       break;
   }

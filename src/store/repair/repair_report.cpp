@@ -89,6 +89,7 @@ constexpr Phrase k_next_steps[] = {
     {"gaps_return gap_bounds_lost newer_gaps_lost", "check the gaps in `varve info STORE`"},
     {"gaps", "let its feed or recorder refetch the gaps, or pass --allow-gap to readers"},
     {"records_repeat consumer_kept consumer_rewound", "expect consumers to repeat records"},
+    {"numbers_change", "take a new backup, because the older ones cannot fill later damage"},
     {"follow_up earlier_loss", "read the notes above"},
 };
 

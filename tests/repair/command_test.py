@@ -175,7 +175,7 @@ class Repair(RepairTest):
         with store.open("r+b") as file:
             os.pwrite(file.fileno(), b"damaged!", at)
         lines = self.repair(store, "--backups", "backups", "--yes", expect=2)
-        self.assertRegex(" ".join(lines), r"discards intact data: .* backup of +20")
+        self.assertRegex(" ".join(lines), r"discards any +intact data .* backup of +20")
         self.assertTrue(lines[-1].endswith("--yes --discard-newer"), lines)
         self.consent(lines)
         self.assertEqual(self.records_in("kladde", store), ALL)

@@ -114,7 +114,7 @@ std::string risks_text(const Session& session, const RepairReport& plan) {
     out += plan_line(session, "This may discard intact records, which stay in the original.");
   } else if (plan.needs.discard_newer) {
     out += plan_line(session, plan.method == RepairMethod::restore
-                                  ? "This discards intact data: all that is newer than " +
+                                  ? "This discards any intact data that is newer than " +
                                         backup_words(plan) + '.'
                                   : "This discards intact data: the changes since the last flush "
                                     "but one.");

@@ -87,7 +87,8 @@ void warn_of_earlier_loss(const RepairSubject& store, const model::StoreHistory&
     const Succession least = changes.has_lossy_event ? Succession::renumbered : Succession::lost;
     const bool has_more =
         found && (may_hide_loss ? *found != Succession::contained : *found >= least);
-    const bool is_kept = is_held && is_healthy;
+    // An unverified backup that cannot be compared may not be restorable either.
+    const bool is_kept = is_held && is_healthy && (backup.verified || found.has_value());
     if (!has_more && !is_kept) {
       continue;
     }

@@ -74,7 +74,7 @@ Result<Beginnings> judge_v2(const io::Directory& root, const std::string& path) 
     if (has_marker) {
       return in_the_way(path,
                         "this looks like a damaged queue, because its file CURRENT is missing; "
-                        "delete nothing, and run `varve repair`");
+                        "delete nothing; run `varve repair`");
     }
     return in_the_way(path, "the directory is not empty: it contains " + entry.path);
   };

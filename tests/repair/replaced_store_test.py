@@ -70,7 +70,7 @@ class ReplacedStore(RepairTest):
                           expect=2)
         self.assertEqual(contents(self.work), before)
         self.assertIn("`varve repair ", done.stderr)
-        self.assertIn("take the next backup", done.stderr)
+        self.assertIn("take its next backup", done.stderr)
         return shlex.split(done.stderr.split("`")[1])[1:]
 
     def test_an_older_copy_is_not_healthy_until_it_is_restored_or_accepted(self):

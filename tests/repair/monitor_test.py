@@ -89,6 +89,19 @@ class Monitor(RepairTest):
                     self.monitor(store, 0)
                     remove(*self.work.iterdir())
 
+    def test_the_way_back_passes_over_a_newer_backup_that_is_ruined(self):
+        store, _ = self.backed_up("tay2")
+        (kept,) = self.work.glob("backups/*")
+        remove(*store.rglob("*.tay"))
+        self.varve("backup", store, *KEEP, expect=2)
+        remove(store)
+        self.varve("init", "--format", *INIT["tay2"], store)
+        self.add("tay2", store, 5)
+        self.assertIn(".unverified is kept", self.monitor(store, 2))
+        said = " ".join(" ".join(self.repair(store, "--backups", "backups", expect=0)).split())
+        self.assertIn(f"rename or delete backups/{kept.name};", said)
+        self.repair(*shlex.split(said.split("`")[1])[2:], expect=1)
+
     def test_the_option_needs_a_series_and_a_day(self):
         store, _ = self.backed_up("jss")
         self.varve("backup", store, "-o", "copy", "--keep-daily", 7, expect=64)

@@ -61,10 +61,12 @@ bool keeps_original(const RepairSubject& store, const model::StoreHistory& histo
 
 // Names the newest backup with records that the store had lost before, unless the operator has
 // given them up. Pruning has marked each such backup whose loss a later one no longer shows.
+// An unverified backup may be beyond restoring, so it is named only if no verified one is.
 void warn_of_earlier_loss(const RepairSubject& store, const model::StoreHistory& history,
                           RepairPlan& plan) {
   const bool is_healthy = plan.report.method == RepairMethod::none;
   bool is_first_change = true;
+  std::optional<Consequence> warning;
   for (const StoreBackup& backup : store.backups) {
     const model::Changes& changes = backup.changes;
     if (changes.cause == Cause::accepted || changes.is_abandoned) {
@@ -87,8 +89,7 @@ void warn_of_earlier_loss(const RepairSubject& store, const model::StoreHistory&
     const Succession least = changes.has_lossy_event ? Succession::renumbered : Succession::lost;
     const bool has_more =
         found && (may_hide_loss ? *found != Succession::contained : *found >= least);
-    // An unverified backup that cannot be compared may not be restorable either.
-    const bool is_kept = is_held && is_healthy && (backup.verified || found.has_value());
+    const bool is_kept = is_held && is_healthy;
     if (!has_more && !is_kept) {
       continue;
     }
@@ -104,9 +105,16 @@ void warn_of_earlier_loss(const RepairSubject& store, const model::StoreHistory&
           "if nothing was written since its last repair, put that repair's original back, and "
           "repair it with the backups; otherwise, ";
     }
-    plan.passed_over.push_back({is_kept && !is_unreviewed ? "backup_has_more" : "earlier_loss",
-                                Harm::none, Bound::at_least, 0, text + way_back_to(store, backup)});
-    return;
+    if (backup.verified || !warning) {
+      warning = {is_kept && !is_unreviewed ? "backup_has_more" : "earlier_loss", Harm::none,
+                 Bound::at_least, 0, text + way_back_to(store, backup)};
+    }
+    if (backup.verified) {
+      break;
+    }
+  }
+  if (warning) {
+    plan.passed_over.push_back(std::move(*warning));
   }
 }
 

@@ -368,7 +368,10 @@ TEST_F(RepairedAccounts, AConversionIsNoChange) {
 TEST_F(RepairedAccounts, TheBackupNamesTheKeysThatAreLost) {
   change(0, 400);
   back_up();
-  const Paths changed = change(400, 420);
+  // After several flushes, neither the journal nor the older header can rebuild the map's page.
+  change(400, 410);
+  change(410, 420);
+  const Paths changed = change(420, 430);
   Paths named;
   for (const Consequence& lost : for_each_page("unnamed_entries_lost")) {
     named.merge(paths_of(lost));

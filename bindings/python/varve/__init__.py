@@ -334,7 +334,7 @@ def writer(path, format="", **options):
 def repair(path, backups=None, *, yes=False, discard_newer=False, accept_unproven=False,
            restore=None, dry_run=False, format="", threads=0, max_memory_bytes=1 << 30, **options):
     """Repairs the store in the way that does the least harm, as `varve repair` does, and keeps the
-    original. `backups` is a directory of nightly backups, or one backup. A healthy store is left
+    original. `backups` is a directory of backups, or one backup. A healthy store is left
     alone, and one that a writer has open raises varve.Error.
 
     A plan that loses, holds or renumbers something needs `yes`. One that gives up intact, newer

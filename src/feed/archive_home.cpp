@@ -221,6 +221,16 @@ Result<void> ArchiveHome::check_change(const Settings& stored, CombinedSettings&
   return {};
 }
 
+// A time after which this run's filter has missed nothing. The recorder continues after its last
+// row or a quiet time, which are by the server's clock.
+Result<std::int64_t> ArchiveHome::resumption_us() const {
+  VARVE_ASSIGN(const auto view, open_view());
+  VARVE_ASSIGN(const auto last, serve::scan_marks(*view, {}, 1, true));
+  VARVE_ASSIGN(const jss::RecordNote recorded, jss::read_record_note(*directory_));
+  return std::max({world_.environment.now_us(), last.empty() ? INT64_MIN : last.front().time_us,
+                   recorded.quiet_until_us});
+}
+
 // Returns the collections that the command adds, and of which the archive has earlier records.
 Result<serve::NameSet> ArchiveHome::note_pauses(Note& note) const {
   serve::NameSet resumed;
@@ -235,14 +245,27 @@ Result<serve::NameSet> ArchiveHome::note_pauses(Note& note) const {
     }
     exports::MissedTime& pause =
         note.pauses.try_emplace(name, exports::MissedTime{own.front().time_us}).first->second;
-    // The recorder continues after its last row or a quiet time, which are by the server's clock.
-    VARVE_ASSIGN(const auto last, serve::scan_marks(*view, {}, 1, true));
-    VARVE_ASSIGN(const jss::RecordNote recorded, jss::read_record_note(*directory_));
-    pause.until_us =
-        std::max({world_.environment.now_us(), last.at(0).time_us, recorded.quiet_until_us});
+    VARVE_ASSIGN(pause.until_us, resumption_us());
     resumed.names.insert(name);
   }
   return resumed;
+}
+
+// The rows cannot show when a list began, because the list may have changed since.
+Result<void> ArchiveHome::note_account_pause(Note& note, bool lists_accounts) const {
+  if (lists_accounts == note.settings.lists_accounts) {
+    return {};
+  }
+  if (!lists_accounts && note.account_pause) {
+    VARVE_ASSIGN(note.account_pause->until_us, resumption_us());
+  } else if (lists_accounts && !note.account_pause) {
+    VARVE_ASSIGN(const auto view, open_view());
+    VARVE_ASSIGN(const auto last, serve::scan_marks(*view, {}, 1, true));
+    if (!last.empty()) {
+      note.account_pause = {last.front().time_us, last.front().time_us};
+    }
+  }
+  return {};
 }
 
 // The database needs only the time since the loss, but a later table or column needs all records.
@@ -317,6 +340,11 @@ Result<void> ArchiveHome::settle() {
   if (origin != ArchiveOrigin::created &&
       note_text({.settings = note.settings}) != note_text({.settings = combined.settings})) {
     VARVE_TRY(check_change(note.settings, combined));
+  }
+  if (last != 0) {
+    VARVE_TRY(note_account_pause(note, combined.settings.lists_accounts));
+  } else if (note.account_pause && note.settings.lists_accounts) {
+    note.account_pause->until_us = now_us;  // the list may end here, and no row has a later time
   }
   note.settings = std::move(combined.settings);
   messages = std::move(combined.messages);

@@ -64,7 +64,9 @@ class ArchiveHome {
   Result<void> settle();
   void choose_start_after_loss(const Settings& settings);
   Result<void> check_change(const Settings& stored, CombinedSettings& combined) const;
+  Result<std::int64_t> resumption_us() const;
   Result<serve::NameSet> note_pauses(Note& note) const;
+  Result<void> note_account_pause(Note& note, bool lists_accounts) const;
   Result<ArchiveOrigin> find_origin(bool has_note, bool has_segments) const;
   Result<Settings> read_signs() const;
   std::optional<Note> read_copy() const;

@@ -235,6 +235,11 @@ std::optional<MissedTime> GapKeeper::pause_of(std::string_view collection) {
   return all;
 }
 
+std::optional<MissedTime> GapKeeper::account_pause() {
+  const Note note = home_.note();
+  return note.settings.lists_accounts ? std::nullopt : note.account_pause;
+}
+
 // A margin lets in the rows that the application deleted just before a gap, so it needs a reason.
 std::chrono::microseconds GapKeeper::time_margin() {
   return has_switched_ ? serve::RecordOptions().rewind : std::chrono::microseconds(0);
@@ -389,6 +394,12 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
         return note.settings.collections.includes(name) && time.since_us <= pause.since_us &&
                pause.until_us <= time.until_us;
       });
+      // The database has had all of this pause, and an earlier order may have fetched its end.
+      if (note.account_pause && !note.settings.lists_accounts &&
+          time.since_us <= note.account_pause->since_us &&
+          note.account_pause->since_us <= time.until_us) {
+        note.account_pause.reset();
+      }
     }
   });
 }

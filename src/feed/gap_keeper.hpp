@@ -56,6 +56,7 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   std::uint64_t history_seq() override;
   bool records(std::string_view collection) override;
   std::optional<exports::MissedTime> pause_of(std::string_view collection) override;
+  std::optional<exports::MissedTime> account_pause() override;
   std::chrono::microseconds time_margin() override;
   std::optional<exports::FetchedTimes> fetched() override;
 

@@ -58,6 +58,11 @@ std::string note_text(const Note& note) {
                     .set("since_us", time.since_us)
                     .set("until_us", time.until_us));
   }
+  Json account_pause;
+  if (const auto& time = note.account_pause) {
+    account_pause = Json::object();
+    account_pause.set("since_us", time->since_us).set("until_us", time->until_us);
+  }
   Json json = Json::object();
   json.set("schema", k_feed_note_schema)
       .set("keep_us", settings.keep.age ? Json(serve::in_us(*settings.keep.age)) : Json())
@@ -76,6 +81,7 @@ std::string note_text(const Note& note) {
       .set("inherited_seq", note.inherited_seq)
       .set("fetched_gaps", std::move(fetched))
       .set("pauses", std::move(pauses))
+      .set("account_pause", std::move(account_pause))
       .set("checked_us", note.checked_us)
       .set("repair_us", note.repair_us ? Json(*note.repair_us) : Json());
   return jss::with_checksum(json.text());
@@ -105,6 +111,10 @@ Result<std::optional<Note>> parse_note(std::string_view text) {
   for (const jss::NoteValue& one : json["pauses"].items()) {
     note.pauses[one["collection"].text()] = {one["since_us"].as<std::int64_t>().value_or(0),
                                              one["until_us"].as<std::int64_t>().value_or(0)};
+  }
+  if (const auto since_us = json["account_pause"]["since_us"].as<std::int64_t>()) {
+    note.account_pause = {*since_us,
+                          json["account_pause"]["until_us"].as<std::int64_t>().value_or(0)};
   }
   return note;
 }

@@ -30,6 +30,9 @@ struct Note {
   // The collections that are recorded again after --narrow, each with the time in between, until
   // that is fetched.
   std::map<std::string, exports::MissedTime> pauses = {};
+  // The time in which a list of accounts replaced the recording of all, until that is fetched. Its
+  // end is valid only while Settings::lists_accounts is false.
+  std::optional<exports::MissedTime> account_pause = {};
 };
 
 std::string note_text(const Note& note);

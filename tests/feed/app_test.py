@@ -183,6 +183,58 @@ class IncompleteArchive(AppTest):
             for file in [self.database, *self.directory.glob("app.db-*")]:
                 file.unlink()
 
+    def pause_accounts(self):
+        members = self.directory / "members"
+        members.write_text("did:web:u1.example.org\n")
+        self.change("create", "same", "edited", "deleted", "unwanted", text="old")
+        self.put(STATUS, {"text": "listed"}, {"text": "taken down"})
+        self.catch_up()
+        self.sql("delete from status where uri like '%/unwanted'")
+        self.catch_up("--did-file", members, "--narrow")
+        self.change("update", "edited", text="new")
+        self.change("delete", "deleted")
+        self.change("create", "missed", text="missed")
+        did = "did:web:u2.example.org"
+        varve("append", self.source, text=json.dumps({
+            "kind": "account", "did": did,
+            "record": {"did": did, "active": False, "status": "takendown"}}))
+        for _ in range(2):
+            varve("seal", self.source)
+            did = "did:web:u1.example.org"
+            varve("append", self.source, text=json.dumps({
+                "kind": "account", "did": did, "record": {"did": did, "active": True}}))
+        self.assertNotIn("only some accounts", self.catch_up("--did-file", members))
+
+    def test_all_accounts_after_narrow_gets_the_time_in_between(self):
+        self.pause_accounts()
+        self.assertIn("recorded only some accounts from", self.catch_up("--all-accounts"))
+        self.assertEqual(self.sql("select text from active_status order by 1"),
+                         ["listed", "missed", "new", "old"])
+        self.assertEqual(self.sql("select description from varve_gaps"), [])
+        self.assertNotIn("only some accounts", self.catch_up())
+
+    def test_the_time_of_a_list_stays_a_gap_until_it_is_accepted(self):
+        self.pause_accounts()
+        (self.source / "seg_0000000000.jss").unlink()
+        self.catch_up("--all-accounts")
+        for _ in "this database", "a new one":
+            self.catch_up()
+            (gap,) = self.sql("select description from varve_gaps")
+            self.assertIn("recorded only some accounts", gap)
+            for file in [self.database, *self.directory.glob("app.db-*")]:
+                file.unlink()
+        self.catch_up()
+        self.catch_up("--accept-gaps")
+        self.catch_up()
+        self.assertEqual(self.sql("select description from varve_gaps"), [])
+
+    def test_a_feed_that_began_with_a_list_has_missed_no_time(self):
+        members = self.directory / "members"
+        members.write_text("did:web:ada.example.org\n")
+        self.change("create", "same", text="old")
+        self.catch_up("--did-file", members)
+        self.assertNotIn("only some accounts", self.catch_up("--all-accounts"))
+
 
 class Validation(AppTest):
     def test_an_invalid_record_stays_in_the_table_and_leaves_the_view(self):

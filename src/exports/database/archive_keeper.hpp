@@ -60,6 +60,8 @@ class ArchiveKeeper {
   virtual std::optional<MissedTime> pause_of(std::string_view /*collection*/) {
     return std::nullopt;
   }
+  // Likewise, a time in which it got only the events of some accounts, although it now gets all.
+  virtual std::optional<MissedTime> account_pause() { return std::nullopt; }
   // How much a fetched event's time may differ from that of the same event in the archive.
   virtual std::chrono::microseconds time_margin() { return {}; }
 

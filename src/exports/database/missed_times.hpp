@@ -46,6 +46,8 @@ class MissedTimes {
            const std::string& description);
   // Call it only when the archive has been read to its end.
   void end_at_complete_time(const model::Cursor& cursor);
+  // Only for a short description without a zero byte, which is stored as it is.
+  bool has(const std::string& description) const { return entries_.contains(description); }
   std::size_t open_gaps() const { return entries_.size(); }
   // Makes the keeper fetch the open times again.
   void renew_request() { is_new_ = true; }

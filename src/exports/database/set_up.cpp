@@ -92,6 +92,7 @@ class DatabaseSetUp final : private FindingSink {
     } else {
       remember_losses(session_, reached_);
     }
+    miss_account_pause();
     if (options_.dry_run) {
       VARVE_TRY(database_.run("rollback"));
       VARVE_TRY(database_.run("begin"));  // it writes only temporary tables
@@ -349,6 +350,21 @@ class DatabaseSetUp final : private FindingSink {
         base::append_rfc3339(text, pause->since_us);
         session_.miss(pause->since_us, pause->until_us, text);
       }
+    }
+  }
+
+  // Every table has kept the rows of the other accounts, including those that were deleted since.
+  void miss_account_pause() {
+    const auto pause = session_.missed ? options_.keeper->account_pause() : std::nullopt;
+    if (!pause) {
+      return;
+    }
+    std::string text = "the archive recorded only some accounts from ";
+    base::append_rfc3339(text, pause->since_us);
+    text += " to ";
+    base::append_rfc3339(text, pause->until_us);
+    if (!session_.missed->has(text)) {  // or the part that has been fetched would open again
+      session_.miss(pause->since_us, pause->until_us, text);
     }
   }
 

@@ -80,6 +80,7 @@ JobGateway::~JobGateway() {
 }
 
 Result<void> JobGateway::listen(const Endpoint& endpoint, const std::string& store_path) {
+  VARVE_ASSIGN(auto store, tay::StorePresence::watch(io::posix_file_system(), store_path));
   serve::HttpServerOptions options;
   if (endpoint.socket_path.empty()) {
     options.address = endpoint.address;
@@ -93,8 +94,8 @@ Result<void> JobGateway::listen(const Endpoint& endpoint, const std::string& sto
   options.max_connections = affordable_connections();
   options.explains_overload = false;  // the SDK's worker ends at a 503
   // Each worker keeps a connection for its claim, and the reports and producers need the others.
-  impl_->routes =
-      std::make_unique<JobRoutes>(impl_->client, options.max_connections / 2, impl_->log);
+  impl_->routes = std::make_unique<JobRoutes>(impl_->client, options.max_connections / 2,
+                                              impl_->log, std::move(store));
   auto server = std::make_unique<serve::HttpServer>(std::move(options));
   server->add_prefix("*", "/", [this](const serve::HttpRequest& request) {
     return impl_->routes->answer(request);

@@ -193,6 +193,9 @@ JobRoutes::Answer JobRoutes::cancel_schedule(const Call& call) {
 
 // A compaction does not keep the server from answering, so the state is never "compacting".
 JobRoutes::Answer JobRoutes::health(const Call& /*call*/) {
+  if (store_) {
+    VARVE_TRY(store_->check());
+  }
   VARVE_TRY(client_.connect_producer());
   return serve::json_answer(Json::object().set("type", "health").set("state", "ready"));
 }

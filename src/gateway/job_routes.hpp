@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -14,16 +15,20 @@
 #include "gateway/job_socket_client.hpp"
 #include "gateway/worker_session.hpp"
 #include "http/http.hpp"
+#include "tay/queue/store_presence.hpp"
 
 namespace varve::gateway {
 
 // Thread-safe.
 class JobRoutes {
  public:
-  // `client` outlives it.
+  // `client` outlives it. Without `store`, the health depends only on the job server's answer.
   JobRoutes(const JobSocketClient& client, std::size_t max_workers,
-            std::function<void(std::string_view)> log)
-      : client_(client), max_workers_(max_workers), log_(std::move(log)) {}
+            std::function<void(std::string_view)> log, std::optional<tay::StorePresence> store = {})
+      : client_(client),
+        max_workers_(max_workers),
+        log_(std::move(log)),
+        store_(std::move(store)) {}
 
   serve::HttpResponse answer(const serve::HttpRequest& request);
   void expire_workers();
@@ -58,6 +63,7 @@ class JobRoutes {
   const JobSocketClient& client_;
   const std::size_t max_workers_;
   const std::function<void(std::string_view)> log_;
+  const std::optional<tay::StorePresence> store_;
 
   mutable base::Mutex mutex_;  // taken before that of a session
   std::map<std::string, Session, std::less<>> sessions_ VARVE_GUARDED_BY(mutex_);  // by token

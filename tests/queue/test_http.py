@@ -5,7 +5,9 @@ import concurrent.futures
 import http.client
 import json
 import os
+import re
 import resource
+import shutil
 import socket
 import stat
 import subprocess
@@ -290,6 +292,29 @@ class Places(HttpServed):
         self.assertEqual(Peer(self).ask("counts")["type"], "counts")
         self.stop()
         self.assertFalse(os.path.exists(self.http))
+
+    def test_both_health_routes_fail_once_the_directory_is_deleted_or_replaced(self):
+        def healthz():
+            connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=PATIENCE_S)
+            try:
+                connection.request("GET", "/healthz")
+                return connection.getresponse().status
+            finally:
+                connection.close()
+
+        def replace():
+            os.rename(self.store, self.directory / "old")
+            shutil.copytree(self.directory / "old", self.store)
+
+        for change in replace, lambda: shutil.rmtree(self.store, ignore_errors=True):
+            self.stop()
+            self.server = self.serve("--http", self.http, "--metrics", "127.0.0.1:0")
+            port = re.findall(r"metrics at http://127.0.0.1:(\d+)", self.log.read_text())[-1]
+            until(lambda: healthz() == 200)
+            self.assertEqual(self.request("GET", "/health")[0], 200)
+            change()
+            self.assert_refused(self.request("GET", "/health"), 503, "unavailable")
+            until(lambda: healthz() == 503)
 
     def test_only_loopback_is_served_and_with_a_warning(self):
         self.stop()

@@ -7,6 +7,7 @@
 #include "tay/admin/job_lock_wait.hpp"
 #include "tay/admin/write_steps.hpp"
 #include "tay/commands/append.hpp"
+#include "tay/queue/store_presence.hpp"
 #include "tay/queue/torn_tail.hpp"
 #include "varve/tay.hpp"
 
@@ -105,12 +106,16 @@ Result<std::unique_ptr<JobStore>> take_store_over(io::FileSystem& files, const s
   }
 }
 
-model::JobServerStatus server_status(const JobStoreStatistics& now, bool stopping) {
+model::JobServerStatus server_status(const JobStoreStatistics& now, bool stopping,
+                                     const StorePresence& presence) {
   const ListenerStatistics& socket = now.listener;
   model::JobServerStatus out;
   out.heartbeat = socket.rounds;
   out.stopping = stopping;
   out.problem = stopping ? "stopping" : socket.stalled ? "jobs cannot start or end" : "";
+  if (const auto present = presence.check(); !present) {
+    out.problem = present.error().message;
+  }
   const auto add = [&out](const std::string& name, std::string help, auto value) {
     out.metrics.push_back({"varve_jobs_" + name, std::move(help), static_cast<double>(value)});
   };
@@ -143,7 +148,7 @@ model::JobServerStatus server_status(const JobStoreStatistics& now, bool stoppin
 
 // Runs until a stop was requested and the running jobs have ended, or their time is up.
 Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
-                            const ServerSignals& signals) {
+                            const ServerSignals& signals, const StorePresence& presence) {
   std::optional<std::chrono::steady_clock::time_point> stop_at;
   for (;; std::this_thread::sleep_for(k_job_poll_interval)) {
     if (auto failure = jobs.listener_error()) {
@@ -152,7 +157,7 @@ Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
     const bool stopping = stop_at || service.stop() || signals.must_yield();
     const auto statistics = jobs.statistics();
     if (statistics) {  // else the listener is about to say why
-      service.tick(server_status(*statistics, stopping));
+      service.tick(server_status(*statistics, stopping, presence));
     }
     if (!stopping) {
       continue;
@@ -206,6 +211,7 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
   }
   JobStore& jobs = *store;
   const ServerSignals signals(files, path, service.rank);  // opening may have made a new directory
+  VARVE_ASSIGN(const StorePresence presence, StorePresence::watch(files, path));
   if (service.rank != ServerRank::permanent) {
     signals.announce_exit();
   }
@@ -237,7 +243,7 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
   socket.cancel_replaced_schedules = service.cancel_replaced_schedules;
   VARVE_ASSIGN(const std::string socket_path, jobs.listen(socket));
   service.listening(socket_path);
-  return supervise_jobs(jobs, service, signals);
+  return supervise_jobs(jobs, service, signals, presence);
 }
 
 }  // namespace varve::tay

@@ -108,6 +108,17 @@ class Feeds(Rebuilt):
         self.feed("--switch-source")
         self.assertEqual(self.authors(), [did(n) for n in (0, 1, 2, 4)])
 
+    def test_a_recorder_repairs_a_gap_that_the_feed_no_longer_fetches(self):
+        self.rebuild("second", download(range(10, 14), 3000))
+        younger = self.address.target
+        self.feed("--switch-source", "--accept-gaps")
+        self.assertIn(did(1), self.authors())
+        self.rebuild("old", [noise(900), *FIRST, row(1, 1010, 2000, "delete")])
+        self.record(self.address.url, "--switch-source", "--refetch", "gaps", "--catch-up")
+        self.address.target = younger
+        self.assertEqual(self.feed("--switch-source")["open_gaps"], 0)
+        self.assertEqual(self.authors(), [did(n) for n in (0, 2, 4)])
+
     def test_a_quiet_feed_returns_from_the_older_server_without_a_gap(self):
         self.rebuild("second", download(range(10, 14), 3000), [noise(4000)])
         younger = self.address.target

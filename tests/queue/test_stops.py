@@ -142,6 +142,12 @@ class Stops(Application):
                 self.assertIs(handle.cancel(stop=True), True)
             until(lambda child=child: not is_running(child))
             self.assertEqual((handle.state(), handle.info().error), ("cancelled", ""))
+            self.assertEqual([(one.attempt, one.error) for one in handle.info().attempts],
+                             [(1, "the job was cancelled during the run")])
+            if way != "stopping worker":
+                until(lambda handle=handle: "in runaway" in handle.info().attempts[0].traceback)
+                self.assertIn("cancelled during the run", self.job("show", handle.id))
+            self.assertEqual(handle.info().error, "")
         self.assertEqual(worker.wait(PATIENCE_S), 0)
         self.assertRegex(self.log.read_text(), "INFO.*was killed, because its job was stopped")
         self.assertRegex(self.log.read_text(),
@@ -316,7 +322,9 @@ class InMemory(unittest.TestCase):
             seen.append(current_job().cancelled)
 
         with app.testing(eager=True):
-            self.assertEqual(work.enqueue(True).state(), "cancelled")
+            job = work.enqueue(True).info()
+            self.assertEqual((job.state, job.error, [one.error for one in job.attempts]),
+                             ("cancelled", "", ["the job was cancelled during the run"]))
             late = work.using(expires=0).enqueue(False)
             self.assertEqual((late.state(), seen), ("discarded", [True]))
             self.assertTrue(late.retry())

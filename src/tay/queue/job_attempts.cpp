@@ -116,6 +116,24 @@ void JobProtocol::note_success(const Job& job) {
   }
 }
 
+// A cancellation is not a failure, so the job's last error stays.
+void JobProtocol::note_cancellation(const JobId& id) {
+  const Job* const job = engine_.jobs().find(id);
+  const auto run = runs_.find(id);
+  if (job == nullptr || job->state != JobState::cancelled || run == runs_.end()) {
+    return;
+  }
+  JobAttempt attempt = run->second.attempt;
+  if (std::ranges::count(engine_.errors().attempts(id, job->inserted_at), attempt.started_at_ms,
+                         &JobAttempt::started_at_ms) != 0) {
+    return;
+  }
+  attempt.ended_at_ms = engine_.now_ms();
+  attempt.message = "the job was cancelled during the run";
+  attempt.is_by_server = true;
+  store_failure(*job, attempt, false);
+}
+
 bool JobProtocol::amend_failure(const JobId& id, std::uint64_t started_at_ms,
                                 const std::string& cause, const std::string& stack,
                                 bool replaces_stack) {

@@ -53,6 +53,7 @@ void JobProtocol::watch_runs(JobPeer& peer) {
     const Job* const job = engine_.jobs().find(run.job);
     if (run.state == RunState::current) {
       set_state(peer, run, RunState::overdue);
+      note_cancellation(run.job);
       if (job != nullptr && job->state != JobState::cancelled) {
         note_failure(run.job, "the run exceeded its timeout");
         plan_retry(run);

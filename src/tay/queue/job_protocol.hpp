@@ -259,6 +259,8 @@ class JobProtocol {
                     const std::optional<std::string>& traceback = {});
   void store_failure(const Job& job, const JobAttempt& attempt, bool is_last);
   void note_success(const Job& job);
+  // Stores the run as an attempt if its job is cancelled, unless that run has a stored end.
+  void note_cancellation(const JobId& id);
   // Adds to a failure that the server has stored. False if that run has no stored end.
   bool amend_failure(const JobId& id, std::uint64_t started_at_ms, const std::string& cause,
                      const std::string& stack, bool replaces_stack);

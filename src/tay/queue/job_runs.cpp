@@ -167,6 +167,7 @@ void JobProtocol::set_state(JobPeer& peer, JobPeer::Run& run, RunState state) {
 
 // The caller removes the run.
 void JobProtocol::release(JobPeer& peer, JobPeer::Run& run) {
+  note_cancellation(run.job);  // the run may end before watch_runs() has seen that
   set_state(peer, run, RunState::current);
   quarantine_.end(peer.process, run.job);
   engine_.set_held(run.job, false);

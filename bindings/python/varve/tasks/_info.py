@@ -17,7 +17,7 @@ _STATES = ("scheduled", "available", "executing", "retryable", *ENDED)
 @dataclasses.dataclass(frozen=True)
 class Attempt:
     """One run of a job. `worker` is HOST:PID. `ended_at` is None while it runs, and `error` and
-    `traceback` are empty unless it has failed."""
+    `traceback` are empty unless it has failed or was cancelled."""
 
     attempt: int
     worker: str
@@ -33,8 +33,8 @@ class JobInfo:
     `eligible_at` is when a waiting job is due, and `attempted_at` when its latest run began. `args`
     are the stored JSON. `error` and `traceback` describe the last failure, and are empty without
     one. `progress` is None unless the job is running and has reported some. `attempts` has the
-    current run, and up to ten earlier ones if any has failed, the oldest first. `lock_holder` is
-    the id of the job that holds this job's `lock` now."""
+    current run, and up to ten earlier ones if any has failed or was cancelled, the oldest first.
+    `lock_holder` is the id of the job that holds this job's `lock` now."""
 
     id: str
     task: str

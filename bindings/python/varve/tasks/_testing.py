@@ -197,13 +197,12 @@ class MemoryQueue:
             return False
         return job.state not in (*ENDED, "executing")
 
-    def _note_attempt(self, job: MemoryJob, has_failed: bool) -> None:
+    def _note_attempt(self, job: MemoryJob, error: str = "", traceback: str = "") -> None:
         details = self._details[job.id]
-        if has_failed or details.attempts:
+        if error or details.attempts:
             details.attempts.append({
                 "attempt": job.attempt, "worker": "test", "started_at": details.attempted_at,
-                "ended_at": _now_ms(), "error": job.error * has_failed,
-                "traceback": job.traceback * has_failed})
+                "ended_at": _now_ms(), "error": error, "traceback": traceback})
             del details.attempts[:-_KEPT_ATTEMPTS]
 
     def _run_attempts(self, job: MemoryJob) -> None:
@@ -218,6 +217,7 @@ class MemoryQueue:
             kind, report, error, self._calls[job.id] = contextvars.Context().run(
                 self._attempt, task, job)
             if job.state == "cancelled":  # by the job itself, or by another thread
+                self._note_attempt(job, "the job was cancelled during the run")
                 return
             if kind == "succeeded":
                 job.state, job.result = "completed", _stored(report["result"])
@@ -228,7 +228,10 @@ class MemoryQueue:
                 job.error = "{type}: {message}".format_map(report["error"])
                 job.traceback = report["error"]["traceback"]
                 job.state = "discarded" if report["last"] else "available"
-            self._note_attempt(job, kind != "succeeded")
+            if kind == "succeeded":
+                self._note_attempt(job)
+            else:
+                self._note_attempt(job, job.error, job.traceback)
             if job.state in ENDED:
                 self._details[job.id].ended_at = _now_ms()
                 task._ends_in_memory(self._described(job), error)

@@ -72,10 +72,10 @@ class Watch:
             if not slot.is_blocked() and any(
                     other and other.job_id not in self._control.stops for other in others):
                 return
-        # The server keeps no attempts of a cancelled job, so only the log can say where it hung.
         stack = _stack(dumped_frames(child.dump(), run.thread), "stop")
         if stack and slot.seated(seat) == run:
             log.info("stopping job %s\n%s", run.job_id, stack.rstrip())
+            self._control.explain(run.job_id, run.started_at, stack=stack)
         child.stop_job(lambda: slot.seated(seat) == run)
 
     def check(self, slot: Slot, runner: Any) -> None:

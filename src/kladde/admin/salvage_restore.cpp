@@ -30,7 +30,7 @@ bool has_ids_of(const World& own, const World& saved) {
     return decode_record_count(world.slots.slot[world.slot], world.slots.bytes[world.slot])
         .since_epoch;
   };
-  return saved.header.epoch <= own.header.epoch && first_epoch(own) == first_epoch(saved);
+  return first_epoch(own) == first_epoch(saved);
 }
 
 // Names nothing that may be unchanged. Values of different types cannot be compared, and an entry
@@ -96,8 +96,9 @@ Result<SavedValue> read_saved_value(io::FileSystem& files, const std::string& pa
   SavedValue out{.is_newer = has_header && world->header.epoch > own.world.header.epoch};
   const bool has_longer_journal = has_header && world->header.epoch == own.world.header.epoch &&
                                   journal.records > journal_records;
-  // What differs in a state from before the backup is no change since.
-  if (!out.is_newer && !has_longer_journal) {
+  // What differs in a state from before the backup is no change since. A lower epoch may be that
+  // of an older copy, or of the state before a lost header.
+  if (world->header.epoch <= own.world.header.epoch && !has_longer_journal) {
     // The counts must not depend on whether the names fit in memory.
     if (auto names = name_changes(source, own, salvaged, {pages, *world, state}, found)) {
       out.undone = *std::move(names);

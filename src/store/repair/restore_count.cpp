@@ -81,7 +81,8 @@ std::optional<Consequence> undone_changes_in(std::span<const SalvageReport> comp
   out.bound = model::Bound::at_least;
   if (paths.empty()) {
     out.message =
-        "damage or a conversion hides which entries have changed since the backup, if any";
+        "damage, a conversion or a replacement hides which entries have changed since the backup, "
+        "if any";
   } else {
     out.message += ", and to any that the damage hides";
   }

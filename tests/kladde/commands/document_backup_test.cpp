@@ -5,6 +5,7 @@
 #include "store/repair/salvage.hpp"
 #include "tests/kladde/salvaging.hpp"
 #include "varve/kladde_document.hpp"
+#include "varve/repair.hpp"
 
 namespace varve::kladde::test {
 namespace {
@@ -177,6 +178,22 @@ TEST_F(AgedDocument, AfterOneFlushTheOlderHeaderIdentifiesThePagesOfTheTable) {
     }
   }
   EXPECT_GT(filled, 0);
+}
+
+TEST_F(AgedDocument, WhatAnOlderCopyLacksIsNoChangeThatARestoreUndoes) {
+  const base::Bytes older = must(files_.get("/d"));
+  session([&] { put(1); });
+  add_keys_in_sessions(3);
+  must(kladde().backup(files_, "/d", "/backups/later", {}));
+  must(files_.put("/d", older));
+  RepairRequest request{.restore = "/backups/later"};
+  request.dry_run = true;
+  request.files = &files_;
+  const RepairReport plan = must(repair("/d", request));
+  const auto undone = std::ranges::find(plan.consequences, "changes_undone", &Consequence::code);
+  ASSERT_NE(undone, plan.consequences.end());
+  EXPECT_EQ(undone->count, 0U) << undone->message;
+  EXPECT_EQ(undone->bound, model::Bound::at_least);
 }
 
 }  // namespace

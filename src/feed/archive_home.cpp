@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <map>
 #include <tuple>
 #include <utility>
 
@@ -233,18 +234,29 @@ Result<std::int64_t> ArchiveHome::resumption_us() const {
 
 // Returns the collections that the command adds, and of which the archive has earlier records.
 Result<serve::NameSet> ArchiveHome::note_pauses(Note& note) const {
-  serve::NameSet resumed;
+  std::map<std::string, std::int64_t, std::less<>> last_us;
+  const auto take = [&](std::span<const jss::Event> events) {
+    for (const jss::Event& event : events) {
+      if (!note.settings.collections.includes(event.collection) &&
+          !last_us.contains(event.collection)) {
+        last_us.emplace(event.collection, serve::RowMark::of(event).time_us);
+      }
+    }
+    return true;
+  };
   const serve::NameSet added = options_.asked.collections.without(note.settings.collections);
   for (const std::string& name : added.names) {
     VARVE_ASSIGN(const auto view, open_view());
     Predicate rows;
     rows.terms = {{"kind", "commit"}, {"collection", name}};
-    VARVE_ASSIGN(const auto own, serve::scan_marks(*view, rows, 1, true));
-    if (own.empty()) {
-      continue;
-    }
+    // The collections of a prefix may have stopped at different times, or not at all.
+    const std::uint64_t limit = name.ends_with('*') ? UINT64_MAX : 1;
+    VARVE_TRY(serve::scan_readable(*view, rows, limit, true, take));
+  }
+  serve::NameSet resumed;
+  for (const auto& [name, time_us] : last_us) {
     exports::MissedTime& pause =
-        note.pauses.try_emplace(name, exports::MissedTime{own.front().time_us}).first->second;
+        note.pauses.try_emplace(name, exports::MissedTime{time_us}).first->second;
     VARVE_ASSIGN(pause.until_us, resumption_us());
     resumed.names.insert(name);
   }
@@ -330,7 +342,11 @@ Result<void> ArchiveHome::settle() {
     VARVE_ASSIGN(resumed, note_pauses(note));
   }
   Settings found = note.settings;
-  found.collections.add(resumed);  // they are not recorded "only from now on"
+  for (const std::string& name : resumed.names) {
+    if (options_.asked.collections.names.contains(name)) {
+      found.collections.names.insert(name);  // it is not recorded "only from now on"
+    }
+  }
   VARVE_ASSIGN(CombinedSettings combined, combine_settings(origin, found, options_.asked));
   for (const std::string& name : resumed.names) {
     combined.messages.push_back("warning: the archive records " + name +

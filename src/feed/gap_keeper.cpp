@@ -224,15 +224,12 @@ bool GapKeeper::records(std::string_view collection) {
 
 std::optional<MissedTime> GapKeeper::pause_of(std::string_view collection) {
   const Note note = home_.note();
-  std::optional<MissedTime> all;
-  for (const auto& [name, time] : note.pauses) {
-    // Retention may have removed the records from before it.
-    if (serve::NameSet{false, {name}}.includes(collection) && first_row_us() <= time.since_us) {
-      const MissedTime other = all.value_or(time);
-      all = {std::min(other.since_us, time.since_us), std::max(other.until_us, time.until_us)};
-    }
+  const auto pause = note.pauses.find(std::string(collection));
+  // Retention may have removed the records from before it.
+  if (pause == note.pauses.end() || first_row_us() > pause->second.since_us) {
+    return std::nullopt;
   }
-  return all;
+  return pause->second;
 }
 
 std::optional<MissedTime> GapKeeper::account_pause() {

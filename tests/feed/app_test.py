@@ -9,6 +9,7 @@ import pathlib
 import shutil
 import sqlite3
 import sys
+import time
 import unittest
 import urllib.request
 
@@ -164,6 +165,35 @@ class IncompleteArchive(AppTest):
             for file in [self.database, *self.directory.glob("app.db-*")]:
                 file.unlink()
             self.assertNotIn("did not record", self.catch_up())
+
+    def test_a_prefix_that_returns_has_a_pause_for_each_collection_that_stopped(self):
+        def change_earlier(kind, collection, hours):
+            row = {"kind": kind, "did": "did:web:ada.example.org", "collection": collection,
+                   "rkey": "old", "witnessed_at": int(time.time() - hours * 3600) * 10**6}
+            row |= {"record": {"$type": collection}} if kind == "create" else {}
+            varve("append", self.source, text=json.dumps(row))
+
+        change_earlier("create", self.OTHER, 5)
+        change_earlier("create", STATUS, 4)
+        self.catch_up("--collection", "org.example.*")
+        self.catch_up("--narrow")
+        change_earlier("delete", self.OTHER, 3)
+        self.put(STATUS, {"text": "later"})
+        self.catch_up()
+        said = self.catch_up("--collection", "org.example.*")
+        self.assertIn(f"records {self.OTHER} again", said)
+        self.assertNotIn(f"records {STATUS} again", said)
+        self.lexicon(self.OTHER, {})
+        self.catch_up()
+        self.assertEqual(self.sql("select uri from other"), [])
+        self.assertEqual(self.sql("select description from varve_gaps"), [])
+
+    def test_a_new_prefix_has_no_pause(self):
+        self.put(STATUS, {"text": "recorded"})
+        self.catch_up()
+        said = self.catch_up("--collection", "org.example.*")
+        self.assertIn("only from now on", said)
+        self.assertNotIn("lacks the changes", said)
 
     def test_that_time_stays_a_gap_if_the_server_lacks_it(self):
         self.pause_status()

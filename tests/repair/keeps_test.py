@@ -229,6 +229,13 @@ class RolledBackQueue(QueueTest):
             queue.schedule("report", "report", cron="0 9 1 1 *")
         self.assertIn("differs in 1 schedule", self.varve(*command))
 
+    def test_the_plan_has_the_command_that_shows_the_lost_schedules(self):
+        self.roll_back()
+        command = ("repair", "jobs", "--jobs-from", self.backup, "--json")
+        plan = json.loads(self.varve(*command, code=2))
+        (said,) = [one["message"] for one in plan["consequences"] if one.get("items") == ["report"]]
+        self.assertIn("0 8 1 1 *", self.varve(*shlex.split(said.split("`")[1])[1:]))
+
     def test_a_job_that_the_backup_has_forgotten_is_held(self):
         with self.open() as queue:
             self.insert(queue, [11])

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "base/shell_word.hpp"
 #include "model/consequences.hpp"
 #include "tay/admin/affected_jobs.hpp"
 #include "tay/admin/restored_policies.hpp"
@@ -97,10 +98,13 @@ void state_joined_jobs(const BackupJobs& taken, Json::Array left, Json::Array sc
                    std::move(left)});
   }
   if (const std::uint64_t count = schedules.size(); count != 0) {
-    out.push_back({"follow_up", model::Harm::none, model::Bound::exact, count,
-                   "the backup differs in " + model::count_of(count, "schedule") +
-                       ", which no repair takes; compare `varve job schedules` of the two",
-                   std::move(schedules)});
+    out.push_back(
+        {"follow_up", model::Harm::none, model::Bound::exact, count,
+         fmt::format("the backup differs in {}, which no repair takes; before it expires, "
+                     "read `varve job schedules {} --json`, and let your program declare "
+                     "those that you want again",
+                     model::count_of(count, "schedule"), base::shell_word(taken.from)),
+         std::move(schedules)});
   }
 }
 
@@ -121,7 +125,8 @@ void state_other_policies(const Snapshot& queue, const Snapshot& backup,
   if (const std::uint64_t count = settings.size(); count != 0) {
     out.push_back({"follow_up", model::Harm::none, model::Bound::exact, count,
                    "the backup's policies differ in " + model::count_of(count, "setting") +
-                       ", which --list names; set those that you want with `varve job policy`",
+                       ", which --list names; set those that you want with `varve job policy`, "
+                       "`pause` or `resume`",
                    std::move(settings)});
   }
 }

@@ -119,6 +119,10 @@ class Routine(unittest.TestCase):
         self.assertIn("again at record 30", self.register_again())
         self.assertEqual(self.places(), {"audit": 1, "mailer": 30})
         self.take("mailer", 9)
+        self.take("audit", 20)
+        with varve.open_log("wal") as log:
+            log.drop_consumed()
+        self.assertEqual(varve.repair("wal", "b")["consequences"], [])
         self.assertNotIn("missed", self.varve("backup", "wal", "--into", "b", "--json"))
 
     def test_truncations_since_the_backup_lower_such_a_place(self):
@@ -212,6 +216,20 @@ class Routine(unittest.TestCase):
             said = self.varve(*words, "--json")
             self.assertIn("consumer audit since its last backup; it has registered again", said)
             self.assertNotIn("consumer mailer", said)
+
+    def test_it_is_named_only_if_the_drop_has_passed_its_place(self):
+        self.take("audit", 23)
+        self.night()
+        for path in Path("wal/consumers").glob("audit.*"):
+            path.unlink()
+        self.take("audit", 40)
+        os.utime("wal/consumers/audit.registered", (2**32, 2**32))  # the clock is coarse
+        self.log.close()
+        for first in 3, 23, 24:
+            with varve.Log.open_or_create("wal", lazy_drop=True) as log:
+                log.drop_before_number(first)
+            said = self.varve("repair", "wal", "--backups", "b", "--json")
+            self.assertEqual("may have missed" in said, first > 23, said)
 
     def test_the_repair_of_a_missing_log_names_the_consumers_that_may_repeat(self):
         varve.Consumer("wal", "mailer").close()

@@ -2,10 +2,11 @@
 #include "arena/admin/restored_consumers.hpp"
 
 #include <algorithm>
-#include <array>
 
+#include "arena/codec/generation_name.hpp"
 #include "arena/codec/layout.hpp"
 #include "arena/log/consumer_file.hpp"
+#include "arena/log/first_record.hpp"
 #include "arena/read/small_file.hpp"
 #include "io/access.hpp"
 #include "io/small_file.hpp"
@@ -15,17 +16,6 @@ namespace varve::arena {
 namespace {
 
 using model::IntentChange;
-
-// Nothing writes to the marker once it exists.
-std::optional<std::int64_t> registration_time_ns(const io::Directory& log,
-                                                 const std::string& name) {
-  const auto directory = log.open_directory(k_consumers_directory);
-  if (!directory) {
-    return std::nullopt;
-  }
-  const auto marker = (*directory)->identity_of(name + ".registered");
-  return marker ? std::optional(marker->modified_ns) : std::nullopt;
-}
 
 // A removal leaves the directory. If that was deleted, the next consumer to start has created it
 // again, so it is newer than the backup's. A copy of the log has a newer manifest too.
@@ -53,14 +43,22 @@ Result<std::string> text_of_note(const io::Directory& log, std::string_view name
   return io::read_up_to(**file, k_max_note_bytes);
 }
 
-// Each drop changes one of these two files.
-bool may_have_dropped_since(const io::Directory& backup, const io::Directory& store) {
-  return std::ranges::any_of(std::array{k_pointer_name, k_first_record_name},
-                             [&](std::string_view name) {
-                               const auto then = text_of_note(backup, name);
-                               const auto now = text_of_note(store, name);
-                               return !then || !now || *then != *now;
-                             });
+// Whether a drop since the backup may have removed records that the consumer had yet to take then.
+// Each drop changes one of the two files that say where the log starts.
+bool may_have_dropped_untaken(const io::Directory& backup, const io::Directory& store,
+                              const PlaceFile& older) {
+  const auto generation = text_of_note(store, k_pointer_name);
+  const auto start = text_of_note(store, k_first_record_name);
+  if (!generation || !start) {
+    return true;
+  }
+  if (text_of_note(backup, k_pointer_name) == *generation &&
+      text_of_note(backup, k_first_record_name) == *start) {
+    return false;
+  }
+  const std::string_view live = generation->empty() ? k_arena_directory : *generation;
+  const auto lazy = parse_first_record(base::as_bytes(*start), live).value_or(FirstRecord());
+  return !older.has_all_untaken(live, first_record_number(live) + lazy.ordinal);
 }
 
 std::vector<IntentChange> compare_consumers(const io::Directory& backup,
@@ -94,9 +92,10 @@ std::vector<IntentChange> compare_consumers(const io::Directory& backup,
     if (older != saved->end() && (!place.is_intact || older->saved != place.saved)) {
       changes.push_back({IntentChange::Kind::consumer_repeats, place.name});
       const auto then = registration_time_ns(backup, place.name);
-      changes.back().is_registered_again =
-          place.saved && older->saved && place.saved->number > older->saved->number && then &&
-          registration_time_ns(store, place.name) > then && may_have_dropped_since(backup, store);
+      changes.back().is_registered_again = place.saved && older->saved &&
+                                           place.saved->number > older->saved->number && then &&
+                                           registration_time_ns(store, place.name) > then &&
+                                           may_have_dropped_untaken(backup, store, *older);
     }
   }
   std::ranges::sort(changes, {}, &IntentChange::name);

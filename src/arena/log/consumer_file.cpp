@@ -13,6 +13,7 @@
 #include "base/endian.hpp"
 #include "base/reasons.hpp"
 #include "io/join.hpp"
+#include "io/modified_time.hpp"
 #include "io/take_after.hpp"
 #include "io/zero_ahead.hpp"
 
@@ -155,6 +156,12 @@ std::uint64_t PlaceFile::number_in(std::string_view generation) const {
   return std::min(saved->number, ceiling_in(generation));
 }
 
+bool PlaceFile::has_all_untaken(std::string_view generation, std::uint64_t first_number) const {
+  // The generation's name is only sure to have the last truncation.
+  return is_valid() && truncations_of(generation).count() <= saved->truncations + 1 &&
+         first_number <= number_in(generation);
+}
+
 PlaceFile read_place(const io::File& file, std::string name) {
   PlaceFile out;
   for (int reads = 0; reads < k_max_place_reads && !out.is_intact && !out.failure; ++reads) {
@@ -247,6 +254,25 @@ bool is_registered(const io::Directory& arena, const std::string& name) {
   const auto directory = arena.open_directory(k_consumers_directory);
   return is_consumer_name(name) && directory &&
          (*directory)->identity_of(name + k_registered_suffix);
+}
+
+// Nothing writes to the marker once it exists.
+std::optional<std::int64_t> registration_time_ns(const io::Directory& arena,
+                                                 const std::string& name) {
+  const auto directory = arena.open_directory(k_consumers_directory);
+  if (!directory) {
+    return std::nullopt;
+  }
+  const auto marker = (*directory)->identity_of(name + k_registered_suffix);
+  return marker ? std::optional(marker->modified_ns) : std::nullopt;
+}
+
+Result<void> set_registration_time(const io::Directory& arena, const std::string& name,
+                                   std::int64_t time_ns) {
+  VARVE_ASSIGN(const auto directory, arena.open_directory(k_consumers_directory));
+  VARVE_ASSIGN(const auto marker,
+               directory->open_file(name + k_registered_suffix, io::OpenMode::read_write));
+  return io::set_modified_time(*marker, time_ns) ? marker->sync() : Result<void>();
 }
 
 Result<void> require_idle_consumer(const io::Directory& arena, const std::string& name) {

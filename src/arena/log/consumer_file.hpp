@@ -55,6 +55,9 @@ struct PlaceFile {
   // Of a valid file: the lowest number that was used again since the save, or UINT64_MAX.
   std::uint64_t ceiling_in(std::string_view generation) const;
   std::uint64_t number_in(std::string_view generation) const;
+  // Of a backup's file: whether the log, which now starts at `first_number`, is known to have every
+  // record that the consumer had yet to take.
+  bool has_all_untaken(std::string_view generation, std::uint64_t first_number) const;
 };
 
 PlaceFile read_place(const io::File& file, std::string name);
@@ -78,6 +81,12 @@ Result<std::unique_ptr<io::File>> lock_place(io::Directory& arena, const std::st
                                              PlaceUse use, const SavedPlace& initial = {});
 // Whether the creation of this consumer has finished.
 bool is_registered(const io::Directory& arena, const std::string& name);
+// When it has finished, or when a copy of the log was made. Unset if that cannot be read.
+std::optional<std::int64_t> registration_time_ns(const io::Directory& arena,
+                                                 const std::string& name);
+// Durable on return, but has no effect on a file system that cannot set the time.
+Result<void> set_registration_time(const io::Directory& arena, const std::string& name,
+                                   std::int64_t time_ns);
 // ErrorCode::locked if a handle is known to have this consumer open. It takes no lock.
 Result<void> require_idle_consumer(const io::Directory& arena, const std::string& name);
 // The caller holds the lock. After a crash, the consumer is gone or has skipped nothing.

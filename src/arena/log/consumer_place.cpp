@@ -166,6 +166,12 @@ Result<WriteReport> register_lost_consumer(const StoreMap& map, const std::strin
   if (!dry_run) {
     VARVE_TRY(make_generation_durable(map));
     VARVE_TRY(lock_place(*map.arena, name, PlaceUse::resume, initial));
+    // It has missed nothing, so no later drop may make it look like one that has registered late.
+    if (const auto time_ns = registration_time_ns(backup, name);
+        time_ns && older != places.end() &&
+        older->has_all_untaken(log.generation, log.first_number)) {
+      VARVE_TRY(set_registration_time(*map.arena, name, *time_ns));
+    }
   }
   return report;
 }

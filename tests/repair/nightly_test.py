@@ -231,6 +231,16 @@ class Routine(unittest.TestCase):
             said = self.varve("repair", "wal", "--backups", "b", "--json")
             self.assertEqual("may have missed" in said, first > 23, said)
 
+    def test_the_count_of_a_lost_end_omits_the_dropped_records(self):
+        self.log.drop_before_number(52)
+        self.night()
+        self.log.close()
+        os.truncate(max(Path("wal").rglob("seg_*")), 500)
+        said = self.varve("repair", "wal", "--backups", "b", "--json", code=2)
+        self.assertIn("3 records from the backup", said)
+        varve.repair("wal", "b", yes=True, accept_unproven=True)
+        self.assertEqual(self.numbers("cat", "wal"), [52, 53, 54])
+
     def test_the_repair_of_a_missing_log_names_the_consumers_that_may_repeat(self):
         varve.Consumer("wal", "mailer").close()
         self.night()

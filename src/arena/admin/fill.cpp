@@ -3,6 +3,7 @@
 // store's segment 0 is the rest of that segment of an earlier copy which has its first record, and
 // each later one is the copy's next. A generation's name records where truncations have cut.
 #include <algorithm>
+#include <array>
 #include <ranges>
 
 #include "arena/admin/salvage_files.hpp"
@@ -140,7 +141,23 @@ Result<StoreMap> map_to_fill(const model::FillWork& work) {
   return map_store(work.files, work.store, MapOptions::of(work.request.options));
 }
 
-// Records that were dropped lazily are not missed if the offer is declined.
+// How many of the offer's records begin before this offset of their segment.
+Result<std::uint64_t> records_before(std::uint64_t end, const model::Patch& patch) {
+  std::uint64_t count = 0;
+  for (std::uint64_t at = patch.offset; at + k_header_bytes <= end; ++count) {
+    std::array<std::byte, k_header_bytes> head{};
+    VARVE_TRY(patch.read(head, at));
+    const HeaderCheck check = check_header(decode_header(head.data()), end - at);
+    if (check.kind != UnitKind::frame) {
+      break;
+    }
+    at += check.header.frame_bytes();
+  }
+  return count;
+}
+
+// Records that were dropped lazily are not missed if the offer is declined, and do not return if it
+// is taken.
 Result<void> discount_dropped_records(model::FillWork& work) {
   if (std::ranges::all_of(work.offers, &model::Offer::is_proven)) {
     return {};
@@ -148,9 +165,15 @@ Result<void> discount_dropped_records(model::FillWork& work) {
   VARVE_ASSIGN(const StoreMap own, map_to_fill(work));
   for (model::Offer& offer : work.offers) {
     const auto segment = segment_number(io::split_path(offer.file).name);
-    if (!offer.is_proven() && segment &&
-        LogPlace{*segment, offer.patch.offset + offer.patch.length} <= own.start.place) {
+    if (offer.is_proven() || !segment) {
+      continue;
+    }
+    if (LogPlace{*segment, offer.patch.offset + offer.patch.length} <= own.start.place) {
       offer.records = 0;
+    } else if (*segment == own.start.place.segment && offer.patch.read) {
+      VARVE_ASSIGN(const std::uint64_t dropped,
+                   records_before(own.start.place.offset, offer.patch));
+      offer.records -= std::min(offer.records, dropped);
     }
   }
   return {};

@@ -241,6 +241,17 @@ class Routine(unittest.TestCase):
         varve.repair("wal", "b", yes=True, accept_unproven=True)
         self.assertEqual(self.numbers("cat", "wal"), [52, 53, 54])
 
+    def test_frequent_backups_do_not_warn_of_what_a_restore_has_given_up(self):
+        older = self.night("--keep-daily", 7, "--keep-last", 2)
+        self.log.append(b"unwanted")
+        self.log.close()
+        newer = self.night("--keep-daily", 7, "--keep-last", 2)
+        self.varve("repair", "wal", "--restore", older, "--yes", code=1)
+        for more in ["--dry-run"], [], [], []:
+            self.assertNotIn("is kept", self.varve("backup", "wal", "--into", "b", "--json",
+                                                   "--keep-daily", 7, "--keep-last", 2, *more))
+        self.assertTrue(newer.exists())
+
     def test_the_repair_of_a_missing_log_names_the_consumers_that_may_repeat(self):
         varve.Consumer("wal", "mailer").close()
         self.night()

@@ -57,15 +57,16 @@ class SeriesPruning {
     // Every hold is durable before a backup goes that was the evidence for it.
     for (std::size_t i = 0; i < plan.size(); ++i) {
       const std::string& name = run_.earlier[i].name;
+      const bool is_accepted = is_held_for_accepted_loss(i, plan[i]);
       if (!run_.request.dry_run) {
-        if (const auto marked = update_notes(i, plan[i]);
+        if (const auto marked = update_notes(i, plan[i], is_accepted);
             !marked && std::exchange(may_remove, false)) {
           out.warnings.push_back("no backup was removed, because " + name + " cannot be marked (" +
                                  marked.error().text() + ")");
         }
       }
       if (const std::string why = why_kept(plan[i], facts_[i], surveyed_[i].error);
-          !why.empty() && !is_settled(i, plan[i])) {
+          !why.empty() && !(is_accepted && is_silent_once_accepted(plan[i]))) {
         out.warnings.push_back(fmt::format("{} is kept: {}", name, why));
       }
     }
@@ -374,10 +375,15 @@ class SeriesPruning {
                                   store_path(run_.files, newest_), run_.open_options()) == true;
   }
 
-  // Cron would mail the warning about an accepted loss every few minutes.
-  bool is_settled(std::size_t index, BackupFate fate) const {
+  bool is_held_for_accepted_loss(std::size_t index, BackupFate fate) const {
     const SeriesEntry& entry = run_.earlier[index];
-    return run_.series.keep_daily && entry.is_accepted && entry.held &&
+    return is_held(fate, facts_[index]) &&
+           ((entry.is_accepted && entry.held) || is_loss_accepted(entry.name));
+  }
+
+  // Cron would mail the warning about an accepted loss every few minutes.
+  bool is_silent_once_accepted(BackupFate fate) const {
+    return run_.series.keep_daily &&
            (fate == BackupFate::last_copy || fate == BackupFate::before_replacement);
   }
 
@@ -406,7 +412,7 @@ class SeriesPruning {
     return run_.series.keep_daily && surveyed_[index].is_compared && is_superseded(facts_[index]);
   }
 
-  Result<void> update_notes(std::size_t index, BackupFate fate) const {
+  Result<void> update_notes(std::size_t index, BackupFate fate, bool is_accepted) const {
     const SeriesEntry& entry = run_.earlier[index];
     const bool held = is_held(fate, facts_[index]);
     // An acceptance lasts only as long as its hold, so it goes first.
@@ -421,7 +427,7 @@ class SeriesPruning {
     if (held != entry.held) {
       VARVE_TRY(set_note(entry.name, k_hold_name, held ? k_hold_text : ""));
     }
-    if (held && !stays_accepted && is_loss_accepted(entry.name)) {
+    if (is_accepted && !stays_accepted) {
       VARVE_TRY(set_note(entry.name, k_accepted_name, k_accepted_text));
     }
     return {};

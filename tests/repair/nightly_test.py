@@ -217,19 +217,14 @@ class Routine(unittest.TestCase):
             self.assertIn("consumer audit since its last backup; it has registered again", said)
             self.assertNotIn("consumer mailer", said)
 
-    def test_it_is_named_only_if_the_drop_has_passed_its_place(self):
-        self.take("audit", 23)
+    def test_it_is_named_without_a_drop_if_it_has_started_at_the_end(self):
+        varve.Consumer("wal", "audit", start="end").close()
         self.night()
-        for path in Path("wal/consumers").glob("audit.*"):
-            path.unlink()
-        self.take("audit", 40)
+        self.log.append(b"skipped")
+        shutil.rmtree("wal/consumers")
+        varve.Consumer("wal", "audit", start="end").close()
         os.utime("wal/consumers/audit.registered", (2**32, 2**32))  # the clock is coarse
-        self.log.close()
-        for first in 3, 23, 24:
-            with varve.Log.open_or_create("wal", lazy_drop=True) as log:
-                log.drop_before_number(first)
-            said = self.varve("repair", "wal", "--backups", "b", "--json")
-            self.assertEqual("may have missed" in said, first > 23, said)
+        self.assertIn("may have missed", self.varve("backup", "wal", "--into", "b", "--json"))
 
     def test_the_count_of_a_lost_end_omits_the_dropped_records(self):
         self.log.drop_before_number(52)

@@ -3,13 +3,9 @@
 
 #include <algorithm>
 
-#include "arena/codec/generation_name.hpp"
 #include "arena/codec/layout.hpp"
 #include "arena/log/consumer_file.hpp"
-#include "arena/log/first_record.hpp"
-#include "arena/read/small_file.hpp"
 #include "io/access.hpp"
-#include "io/small_file.hpp"
 
 namespace varve::arena {
 
@@ -30,35 +26,6 @@ bool was_directory_deleted(const io::Directory& backup, const io::Directory& sto
     return false;  // the consumer is still named in a warning
   }
   return *manifest != 0 && *manifest <= *saved && *saved < *directory;
-}
-
-// Empty if the log has no such file.
-Result<std::string> text_of_note(const io::Directory& log, std::string_view name) {
-  constexpr std::uint64_t k_max_note_bytes = 4096;
-  const auto file = log.open_file(name, io::OpenMode::read);
-  if (!file && is_missing(file.error())) {
-    return std::string();
-  }
-  VARVE_TRY(file);
-  return io::read_up_to(**file, k_max_note_bytes);
-}
-
-// Whether a drop since the backup may have removed records that the consumer had yet to take then.
-// Each drop changes one of the two files that say where the log starts.
-bool may_have_dropped_untaken(const io::Directory& backup, const io::Directory& store,
-                              const PlaceFile& older) {
-  const auto generation = text_of_note(store, k_pointer_name);
-  const auto start = text_of_note(store, k_first_record_name);
-  if (!generation || !start) {
-    return true;
-  }
-  if (text_of_note(backup, k_pointer_name) == *generation &&
-      text_of_note(backup, k_first_record_name) == *start) {
-    return false;
-  }
-  const std::string_view live = generation->empty() ? k_arena_directory : *generation;
-  const auto lazy = parse_first_record(base::as_bytes(*start), live).value_or(FirstRecord());
-  return !older.has_all_untaken(live, first_record_number(live) + lazy.ordinal);
 }
 
 std::vector<IntentChange> compare_consumers(const io::Directory& backup,
@@ -92,10 +59,10 @@ std::vector<IntentChange> compare_consumers(const io::Directory& backup,
     if (older != saved->end() && (!place.is_intact || older->saved != place.saved)) {
       changes.push_back({IntentChange::Kind::consumer_repeats, place.name});
       const auto then = registration_time_ns(backup, place.name);
+      // Even without a drop, one that has started at the end has skipped records.
       changes.back().is_registered_again = place.saved && older->saved &&
                                            place.saved->number > older->saved->number && then &&
-                                           registration_time_ns(store, place.name) > then &&
-                                           may_have_dropped_untaken(backup, store, *older);
+                                           registration_time_ns(store, place.name) > then;
     }
   }
   std::ranges::sort(changes, {}, &IntentChange::name);

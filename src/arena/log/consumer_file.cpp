@@ -113,7 +113,8 @@ Result<std::unique_ptr<io::File>> open_place(io::Directory& arena, const std::st
   if (auto locked = file->lock(io::LockKind::exclusive); !locked) {
     return consumer_in_use(std::move(locked).error());
   }
-  if (!file->is_at_path().value_or(true)) {  // the lock's last holder has removed the consumer
+  VARVE_ASSIGN(const bool is_at_path, file->is_at_path());
+  if (!is_at_path) {  // the lock's last holder has removed the consumer
     return fail(ErrorCode::locked, reasons::k_changing,
                 "the consumer was removed while it was opened; try again", file->path());
   }

@@ -150,9 +150,14 @@ void plan_settings_after_restore(const RepairSubject& store, RepairPlan& plan) {
   if (plan.report.method != RepairMethod::restore) {
     return;
   }
+  const std::string& restored = plan.report.backups_used.front();
+  const bool are_unreadable =
+      std::ranges::count(model::intent_changes(store.format, store.files, restored, store.path),
+                         model::IntentChange::Kind::policies_unknown,
+                         &model::IntentChange::kind) != 0;
   const auto is_lost = [&](const std::string& file) {
-    return !store.files.identity_of(io::join(store.path, file)) &&
-           !store.files.identity_of(io::join(plan.report.backups_used.front(), file));
+    return (are_unreadable || !store.files.identity_of(io::join(store.path, file))) &&
+           !store.files.identity_of(io::join(restored, file));
   };
   for (const StoreBackup& backup : store.backups) {
     const auto saved = model::list_side_files(store.format, store.files, backup.path);

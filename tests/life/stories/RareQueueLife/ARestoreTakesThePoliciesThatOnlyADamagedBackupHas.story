@@ -44,7 +44,6 @@ shows repair by restore
 44 enqueue
 45 backup
 46 enqueue
-47 harm
 48 end a run
 49 end a run
 50 harm: missing file in .varve-policies

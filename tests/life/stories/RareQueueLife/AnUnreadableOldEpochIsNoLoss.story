@@ -12,7 +12,7 @@ operator repair
 8 enqueue
 9 time passes
 10 crash
-11 harm: shortened file in MANIFEST
+11 harm
 12 enqueue
 13 enqueue
 14 end a run

@@ -332,7 +332,7 @@ shows repair by fill
 121 cancel
 122 operator: kill; interrupted repair; repair by salvage; harmful repair; repair by salvage; harmful repair
 123 end a run
-124 harm: zeroed sector in STORE-V2
+124 harm: zeroed sector in .varve-policies
 125 time passes
 126 operator: consent to unproven data; repair by fill; harmful repair
 127 hours pass

@@ -84,16 +84,20 @@ class Offspring:
 
     def __init__(self) -> None:
         self._note = mmap.mmap(-1, _NOTE_BYTES)
+        self._noted: tuple[list[threading.Thread], set[int]] | None = None
 
     def begin_job(self) -> None:
         """In the thread that is about to run it."""
-        own = threading.current_thread()
-        threads = {one.native_id for one in threading.enumerate() if one is not own}
         try:
-            note = marshal.dumps((threads, _own_children()))
-            self._note[:len(note)] = note
+            present = threading.enumerate(), _own_children()
+            if present != self._noted:  # most jobs leave nothing behind
+                own = threading.current_thread()
+                threads = {one.native_id for one in present[0] if one is not own}
+                note = marshal.dumps((threads, present[1]))
+                self._note[:len(note)] = note
+                self._noted = None if None in threads else present  # one is still starting
         except (OSError, IndexError):  # /proc does not list them, or they are too many
-            self._note[:1] = marshal.dumps(None)
+            self._note[:1], self._noted = marshal.dumps(None), None
 
     def _jobs_children(self, pid: int) -> set[int]:
         if (note := marshal.loads(self._note[:])) is None:

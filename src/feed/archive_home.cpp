@@ -254,10 +254,12 @@ Result<serve::NameSet> ArchiveHome::note_pauses(Note& note) const {
     VARVE_TRY(serve::scan_readable(*view, rows, limit, true, take));
   }
   serve::NameSet resumed;
+  if (last_us.empty()) {
+    return resumed;
+  }
+  VARVE_ASSIGN(const std::int64_t until_us, resumption_us());
   for (const auto& [name, time_us] : last_us) {
-    exports::MissedTime& pause =
-        note.pauses.try_emplace(name, exports::MissedTime{time_us}).first->second;
-    VARVE_ASSIGN(pause.until_us, resumption_us());
+    note.pauses.try_emplace(name, exports::MissedTime{time_us}).first->second.until_us = until_us;
     resumed.names.insert(name);
   }
   return resumed;

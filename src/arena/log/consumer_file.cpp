@@ -273,7 +273,10 @@ Result<void> set_registration_time(const io::Directory& arena, const std::string
   VARVE_ASSIGN(const auto directory, arena.open_directory(k_consumers_directory));
   VARVE_ASSIGN(const auto marker,
                directory->open_file(name + k_registered_suffix, io::OpenMode::read_write));
-  return io::set_modified_time(*marker, time_ns) ? marker->sync() : Result<void>();
+  if (io::set_modified_time(*marker, time_ns)) {
+    VARVE_TRY(marker->sync());
+  }
+  return {};
 }
 
 Result<void> require_idle_consumer(const io::Directory& arena, const std::string& name) {

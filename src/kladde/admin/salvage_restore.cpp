@@ -20,7 +20,7 @@ struct UndoneChanges {
 
 struct SavedValue {
   std::vector<ValueDigest> digests = {};
-  bool is_newer = false;  // it has the header of a later state than the one that is salvaged
+  bool is_newer = false;  // it has a later header than the salvaged state, or continues its journal
   UndoneChanges undone = {};
 };
 
@@ -69,6 +69,19 @@ Result<UndoneChanges> name_changes(const SalvageSource& source, const DocumentBy
   return out;
 }
 
+// The checksums of the transactions in a world's journal.
+Result<std::vector<std::uint32_t>> journal_checksums(const io::File& file, const World& world,
+                                                     const LoadRequest& load) {
+  std::vector<std::uint32_t> checksums;
+  FindingList ignored(0);
+  VARVE_TRY(read_journal(file, world, load, Policy::report(ignored),
+                         [&](const JournalTransaction& transaction, std::span<const Record>) {
+                           checksums.push_back(transaction.crc);
+                           return Result<bool>(true);
+                         }));
+  return checksums;
+}
+
 Result<SavedValue> read_saved_value(io::FileSystem& files, const std::string& path,
                                     const SalvageSource& source, const DocumentBytes& own,
                                     std::uint64_t journal_records, const ValueDamage& salvaged) {
@@ -96,6 +109,12 @@ Result<SavedValue> read_saved_value(io::FileSystem& files, const std::string& pa
   SavedValue out{.is_newer = has_header && world->header.epoch > own.world.header.epoch};
   const bool has_longer_journal = has_header && world->header.epoch == own.world.header.epoch &&
                                   journal.records > journal_records;
+  // A flush discards its journal, so the state before a lost header can be older than the backup.
+  if (has_longer_journal) {
+    VARVE_ASSIGN(const auto kept, journal_checksums(*source.file, own.world, source.load));
+    VARVE_ASSIGN(const auto saved, journal_checksums(*file, *world, load));
+    out.is_newer = std::ranges::mismatch(kept, saved).in1 == kept.end();
+  }
   // What differs in a state from before the backup is no change since. A lower epoch may be that
   // of an older copy, or of the state before a lost header.
   if (world->header.epoch <= own.world.header.epoch && !has_longer_journal) {

@@ -71,6 +71,22 @@ class AgedDocument : public ::testing::Test {
       must(files_.put("/d", intact));
     }
   }
+  // Backs up a session in progress, and then loses the header and the journal of its last flush.
+  template <class Edit>
+  void lose_header_after_backup(Edit edit) {
+    Header header;
+    session([&] {
+      edit();
+      must(kladde().backup(files_, "/d", "/backups/later", {}));
+      header = must(open_strictly(files_, "/d")).world.header;
+    });
+    const World world = must(open_strictly(files_, "/d")).world;
+    ASSERT_EQ(world.header.epoch, header.epoch + 1);
+    must(files_.rot("/d", world.slot * k_page_bytes + 30, base::as_bytes("oops")));
+    if (header.journal_pointer < world.page_count) {
+      must(files_.rot("/d", header.journal_pointer * k_page_bytes, base::Bytes(k_page_bytes)));
+    }
+  }
   store::Salvaged salvage(const model::WayOptions& options, const std::string& target = {}) {
     SalvageRequest request;
     request.threads = 1;
@@ -178,6 +194,20 @@ TEST_F(AgedDocument, AfterOneFlushTheOlderHeaderIdentifiesThePagesOfTheTable) {
     }
   }
   EXPECT_GT(filled, 0);
+}
+
+TEST_F(AgedDocument, ABackupWithTheJournalBeforeALostHeaderIsBetterThanTheOlderState) {
+  lose_header_after_backup([&] {
+    put(1);
+    put(1000);
+    erase(19);
+  });
+  RepairRequest request{.backups = "/backups/later", .consent = {.harm = true}};
+  request.files = &files_;
+  const RepairReport report = must(repair("/d", request));
+  EXPECT_EQ(report.outcome, RepairOutcome::repaired);
+  EXPECT_EQ(report.method, RepairMethod::restore);
+  EXPECT_EQ(differences(must(must(Document<Addresses>::open(files_, "/d")).root().get())), 0U);
 }
 
 TEST_F(AgedDocument, WhatAnOlderCopyLacksIsNoChangeThatARestoreUndoes) {

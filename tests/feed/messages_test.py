@@ -33,7 +33,7 @@ NEVER_PRINTED = {
         ("recorder_history.cpp", "the damaged rows"), ("recorder_history.cpp", "without them"),
         ("follow.cpp", "--allow-gap"), ("database_feed.cpp", "can repair them"),
         ("session.cpp", "put the segment back"), ("session.cpp", "can then repair"),
-        ("session.cpp", "skip the damaged rows"), ("set_up.cpp", "the database has read them"),
+        ("session.cpp", "skip the damaged rows"), ("load_plan.cpp", "the database has read them"),
         ("scan_state.cpp", "put the segment back"),
     ],
     "it answers an option or a command that a feed does not have": [

@@ -26,15 +26,78 @@ class IncompleteArchive(AppTest):
         varve("append", self.source, text="".join(json.dumps(row | {"rkey": key}) + "\n"
                                                   for key in keys))
 
+    def damage(self):
+        with open(self.archive / "seg_0000000000.jss", "r+b") as file:
+            file.seek(300)
+            file.write(b"oops")
+
+    def record_two_runs(self):
+        self.put(STATUS, {"text": "first", "n": 1}, {"text": "second", "n": 2})
+        self.catch_up()
+        self.put(STATUS, {"text": "third", "n": 3})
+        self.catch_up()
+
+    def add_field(self):
+        self.lexicon(STATUS, {"text": TEXT, "n": {"type": "integer"}})
+
+    def assert_a_repair_keeps_edits(self):
+        self.sql("update status set text = case text when 'second' then null else 'edited' end")
+        rows = self.sql("select * from status order by uri")
+        self.damage()
+        self.assertIn("repairing the archive", self.catch_up())
+        self.assertEqual(self.ask("select count(*) from status"), [(3,)])
+        self.assertEqual(self.sql("select * from status order by uri"), rows)
+
+    def test_a_record_that_is_fetched_again_keeps_its_edited_values(self):
+        self.record_two_runs()
+        self.assert_a_repair_keeps_edits()
+
+    def test_it_keeps_them_after_a_lexicon_that_has_reached_all_rows(self):
+        self.record_two_runs()
+        self.add_field()
+        self.catch_up()
+        self.assert_a_repair_keeps_edits()
+
+    def test_it_keeps_them_if_only_expired_rows_have_missed_a_lexicon(self):
+        did = "did:web:ada.example.org"
+        varve("append", self.source, text=json.dumps({
+            "kind": "account", "did": did, "record": {"did": did, "active": True}}))
+        self.record_two_runs()
+        self.sql("insert into status (uri, did, seq, text) values ('x', 'x', 0, 'expired')")
+        self.add_field()
+        self.assertIn("1 row(s) could not be checked", self.catch_up())
+        self.assert_a_repair_keeps_edits()
+
+    def test_a_lexicon_applies_to_the_records_that_a_later_run_fetches(self):
+        self.record_two_runs()
+        self.damage()
+        self.add_field()
+        segment = self.source / "seg_0000000000.jss"
+        segment.rename(self.directory / segment.name)
+        self.catch_up()
+        self.assertEqual(self.sql("select n from status where text = 'first'"), [None])
+        (self.directory / segment.name).rename(segment)
+        self.catch_up()
+        self.assertEqual(self.sql("select n from status order by n"), [1, 2, 3])
+
+    def test_a_lexicon_applies_to_the_records_of_a_lost_first_segment(self):
+        self.put(STATUS, {"text": "first", "n": 1})
+        self.catch_up()
+        varve("seal", self.archive)
+        self.put(STATUS, {"text": "second", "n": 2})
+        self.catch_up()
+        (self.archive / "seg_0000000000.jss").unlink()
+        self.add_field()
+        self.catch_up()
+        self.assertEqual(self.sql("select n from status order by n"), [1, 2])
+
     def test_a_lexicon_applies_to_the_records_that_are_fetched_again(self):
         self.put(STATUS, {"text": "long", "n": 1}, {"text": 2, "n": 2}, {"text": "deleted"})
         self.catch_up()
         self.put(STATUS, {"text": 3, "n": 3})
         self.catch_up()
         self.sql("delete from status where text = 'deleted'")
-        with open(self.archive / "seg_0000000000.jss", "r+b") as file:
-            file.seek(300)
-            file.write(b"oops")
+        self.damage()
         self.lexicon(STATUS, {"text": {"type": "integer"}, "n": {"type": "integer"}})
         self.assertIn("repairing the archive", self.catch_up())
         self.assertEqual(self.sql("select n, text_integer, invalid from status order by n"),

@@ -102,7 +102,9 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       if (!session_.writer.delivered.exists() && !missed_->admits(change, row) &&
           !resyncs_.contains(change.did)) {
         ends_in_resync_ = false;
-        repeated_.add(change, row);
+        if (may_be_unchecked(change, row)) {
+          repeated_.add(change, row);
+        }
         return {};
       }
     }
@@ -121,7 +123,14 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     return {};
   }
 
-  // A row has missed a new column or lexicon if the archive lacked its record at that time.
+  // A row has missed a new column or lexicon if the archive lacked its record at that time. Any
+  // other row stays as it is, with the values that the application has edited.
+  bool may_be_unchecked(const model::Change& fetched, const store::FeedRow& row) const {
+    const std::int64_t margin_us = run_.options.keeper->time_margin().count();
+    return std::max(fetched.indexed_at, INT64_MIN + margin_us) - margin_us <=
+           session_.unchecked_until_us[row.table];
+  }
+
   Result<void> complete_stored_rows() {
     for (const auto& [at, own] : repeated_.tables) {
       const DatabaseLayout::Table& table = run_.layout.tables[at];
@@ -329,7 +338,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   model::Cursor stored_;
   model::Cursor reached_;  // after `pending_` and the news of the gaps
   PendingChanges pending_;
-  PendingChanges repeated_;  // fetched records that the database has had before
+  PendingChanges repeated_;  // fetched records whose stored rows may be unchecked
   // When each last restated a record.
   std::map<std::string, DatabaseClock::time_point, std::less<>> resyncs_;
   DatabaseClock::time_point filter_checked_at_;

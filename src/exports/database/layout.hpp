@@ -119,7 +119,8 @@ class DatabaseLayout {
   // Runs the steps of the table's plan, except those that add indexes. The plan's need stays
   // `new_columns` until mark_filled().
   Result<TablePlan> prepare(Database& database, const Table& table) const;
-  Result<void> mark_filled(Database& database, const Table& table) const;
+  Result<void> mark_filled(Database& database, const Table& table,
+                           std::optional<std::int64_t> unchecked_until_us) const;
   // The key and the mark of a new table.
   static Result<void> add_indexes(Database& database, const Table& table);
   // The remaining steps of the plan.

@@ -78,6 +78,9 @@ class LoadPlanner {
         std::ranges::count(needs_, Need::new_columns) != 0) {
       VARVE_TRY(guard_remembered_gaps(*log));
     }
+    if (session_.missed && std::ranges::count(needs_, Need::new_columns) != 0) {
+      VARVE_ASSIGN(plan_.incomplete_until_us, incomplete_until_us(gaps, *log));
+    }
     VARVE_TRY(note_gaps(passed, *log));
     if (ahead_us) {
       session_.gaps.note_ahead_until(*ahead_us);
@@ -107,6 +110,21 @@ class LoadPlanner {
     }
     VARVE_ASSIGN(const auto before, model::cursor_up_to(last, extent, run_.format, log));
     return before && before->time_us > reached_.time_us;
+  }
+
+  // A refetched gap counts too, because its corrections may follow the rows that the load reads.
+  Result<std::int64_t> incomplete_until_us(std::span<const model::LogGap> gaps,
+                                           StoreView& log) const {
+    const std::int64_t read_us = session_.missed->read_us().value_or(INT64_MAX);
+    VARVE_ASSIGN(const auto first, model::cursor_of_first({}, run_.format, log));
+    std::int64_t until_us = first.value_or(model::Cursor()).time_us.value_or(INT64_MAX);
+    for (const model::LogGap& gap : gaps) {
+      VARVE_ASSIGN(const model::GapPlace at, model::place_gap(gap, run_.format, log));
+      if (at.since_us <= read_us) {
+        until_us = std::max(until_us, at.until_us.value_or(INT64_MAX));
+      }
+    }
+    return std::min(until_us, read_us);
   }
 
   // A gap that has left the archive's list is closed only if its rows are back.
@@ -301,9 +319,9 @@ class LoadPlanner {
 }  // namespace
 
 Result<LoadPlan> plan_load(DatabaseLoad& load, const std::optional<model::Cursor>& place,
-                           const model::Cursor& reached, std::span<const TableNeed> needs) {
+                           std::span<const TableNeed> needs) {
   LoadPlan plan;
-  plan.cursor = reached;
+  plan.cursor = place.value_or(model::Cursor());
   VARVE_TRY(LoadPlanner(load, place, needs, plan).run());
   return plan;
 }

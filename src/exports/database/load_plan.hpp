@@ -18,12 +18,15 @@ namespace varve::exports {
 struct LoadPlan {
   model::Cursor cursor;                // where the feed continues
   std::set<std::string> settled_gaps;  // the warnings of the gaps that are refetched or accepted
+  // The archive has all later events that the database has read. Only with a keeper, which may
+  // fetch the earlier ones, and only if a table has new columns.
+  std::optional<std::int64_t> incomplete_until_us;
 };
 
 // Sets the snapshot, the rows and the guards of `load`, and changes no table. `place` is the
 // database's cursor, which a new one lacks, and `needs` is by table. Fails if the load could undo
 // changes that the database has read, and the options do not say which side to trust.
 Result<LoadPlan> plan_load(DatabaseLoad& load, const std::optional<model::Cursor>& place,
-                           const model::Cursor& reached, std::span<const TableNeed> needs);
+                           std::span<const TableNeed> needs);
 
 }  // namespace varve::exports

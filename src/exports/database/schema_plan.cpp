@@ -156,6 +156,8 @@ Result<TablePlan> plan_table(const StoredTable& stored, const WantedTable& wante
   TablePlan plan{{}, is_new ? TableNeed::first_load : TableNeed::nothing, wanted.entry};
   if (is_new) {
     plan.steps.push_back({create_table});
+  } else {
+    plan.entry.unchecked_until_us = stored.entry.unchecked_until_us;
   }
   std::vector<SchemaStep> indexes;
   for (ColumnEntry& column : plan.entry.columns) {

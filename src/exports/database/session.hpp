@@ -34,6 +34,8 @@ struct DatabaseSession {
   std::set<std::string> reported = {};     // findings
   std::optional<MissedTimes> missed = {};  // with a keeper, once set_up() has begun
   std::string place_version = {};          // SqlDialect::row_version of the stored cursor
+  // By table, after set_up(): TableEntry::unchecked_until_us.
+  std::vector<std::optional<std::int64_t>> unchecked_until_us = {};
 
   // Warns of changes that the database may lack, and lists them with the next commit.
   void warn_of_gap(const std::string& text, std::string_view remedy = "");

@@ -13,6 +13,7 @@
 #include <set>
 #include <utility>
 
+#include "base/in_quotes.hpp"
 #include "base/json_writer.hpp"
 #include "exports/database/app_set_up.hpp"
 #include "exports/database/load.hpp"
@@ -88,7 +89,7 @@ class DatabaseSetUp final : private FindingSink {
                        std::ranges::count(needs_, Need::nothing) != std::ssize(needs_);
     if (loads) {
       run_.counters.loading = 1;
-      VARVE_TRY(plan());
+      VARVE_TRY(prepare_load());
     } else {
       remember_losses(session_, reached_);
     }
@@ -120,6 +121,9 @@ class DatabaseSetUp final : private FindingSink {
     VARVE_ASSIGN(const auto rechecked, count_validity_changes(load_, needs_, load_if_needed));
     VARVE_ASSIGN(const InvalidTallies invalid, count_loaded_invalid(session_, plans_, needs));
     VARVE_TRY(add_page_indexes(session_, plans_));
+    for (const TablePlan& plan : plans_) {
+      session_.unchecked_until_us.push_back(plan.entry.unchecked_until_us);
+    }
     VARVE_TRY(session_.writer.authors.open(options_.authors, loads));
     using Search = WaitingRecords::Search;
     VARVE_TRY(session_.writer.retry(loads ? Search::all_tables : Search::all_keys));
@@ -222,8 +226,8 @@ class DatabaseSetUp final : private FindingSink {
     return {};
   }
 
-  Result<void> plan() {
-    VARVE_ASSIGN(load_plan_, plan_load(load_, place_, reached_, needs_));
+  Result<void> prepare_load() {
+    VARVE_ASSIGN(load_plan_, plan_load(load_, place_, needs_));
     reached_ = load_plan_.cursor;
     return {};
   }
@@ -271,7 +275,6 @@ class DatabaseSetUp final : private FindingSink {
         needs_[at] = Need::nothing;
       } else if (needs_[at] == Need::new_columns) {
         VARVE_TRY(run_.must_reconcile ? Result<void>() : load_.refresh(at));
-        VARVE_TRY(layout_.mark_filled(database_, layout_.tables[at]));
       }
     }
     if (damage_ && run_.must_reconcile) {
@@ -283,7 +286,26 @@ class DatabaseSetUp final : private FindingSink {
     if (damage_ && session_.writer.delivered.exists()) {
       VARVE_TRY(load_.recall_revisions());
     }
+    for (std::size_t at = 0; at < needs_.size() && damage_; ++at) {
+      if (needs_[at] == Need::new_columns) {
+        VARVE_TRY(mark_filled(at));
+      }
+    }
     return damage_;
+  }
+
+  // The rows whose records the archive lacked are left to a fetch of their time.
+  Result<void> mark_filled(std::size_t at) {
+    const DatabaseLayout::Table& table = layout_.tables[at];
+    std::optional<std::int64_t>& until_us = plans_[at].entry.unchecked_until_us;
+    until_us.reset();
+    if (load_plan_.incomplete_until_us) {
+      VARVE_ASSIGN(const std::int64_t rows, count_rows(database_, base::in_quotes(table.name)));
+      if (rows > load_.refreshed_rows[at]) {
+        until_us = load_plan_.incomplete_until_us;
+      }
+    }
+    return layout_.mark_filled(database_, table, until_us);
   }
 
   void add(Finding finding) override {

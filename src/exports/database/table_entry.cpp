@@ -58,6 +58,8 @@ TableEntry TableEntry::parse(std::span<const std::string> lines) {
       column.lexicon = known_word(words[4]);
     } else if (is("rules", 2)) {
       entry.rules = words[1];
+    } else if (is("unchecked", 2)) {
+      entry.unchecked_until_us = base::whole_number<std::int64_t>(words[1]);
     } else if (is("hides", 2)) {
       entry.hides = true;
     } else if (is("renamed", 4)) {
@@ -96,6 +98,9 @@ std::set<std::string> TableEntry::lines() const {
   }
   if (!rules.empty()) {
     all.insert(" rules " + rules);
+  }
+  if (unchecked_until_us) {
+    all.insert(fmt::format(" unchecked {}", *unchecked_until_us));
   }
   if (hides) {
     all.insert(" hides invalid");

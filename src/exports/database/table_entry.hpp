@@ -6,12 +6,14 @@
 //   " field NAME FIELD PATH KEY"   where its values come from; only with --app, and "-" if unknown
 //   " indexed NAME"                it has had its index for pages
 //   " rules DIGEST"                all rows were checked with these, if the archive had them
+//   " unchecked TIME"              rows up to this event time may have missed a column or the rules
 //   " hides invalid"               the view omits the invalid rows
 //   " renamed NUMBER FROM TO"      the user has renamed a column since; see renaming.hpp
 //
 // Earlier releases skip a line that begins with a space.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <set>
@@ -43,6 +45,7 @@ struct TableEntry {
   std::vector<ColumnEntry> columns = {};
   std::string rules = {};
   bool hides = false;
+  std::optional<std::int64_t> unchecked_until_us = {};
 
   // It skips the lines that it does not understand.
   static TableEntry parse(std::span<const std::string> lines);

@@ -140,13 +140,15 @@ Result<TablePlan> DatabaseLayout::prepare(Database& database, const Table& table
   return plan;
 }
 
-Result<void> DatabaseLayout::mark_filled(Database& database, const Table& table) const {
+Result<void> DatabaseLayout::mark_filled(Database& database, const Table& table,
+                                         std::optional<std::int64_t> unchecked_until_us) const {
   VARVE_ASSIGN(const auto lines, read_entry_lines(database, prefix_, table.name));
   TableEntry entry = TableEntry::parse(lines);
   for (ColumnEntry& column : entry.columns) {
     column.is_unfilled = column.is_unfilled && table.entry.find(column.name) == nullptr;
   }
   entry.rules = table.entry.rules;
+  entry.unchecked_until_us = unchecked_until_us;
   return store_entry(database, table, entry);
 }
 

@@ -155,7 +155,10 @@ class Locks(Application):
                 file.seek(file.read().index(b"user-7"))  # the first job's entry
                 file.write(b"damage")
         self.start("sh", "-c", '"$VARVE" verify jobs >&2; "$VARVE" repair jobs --yes >&2').wait()
-        self.assertIn("locks and expiries", self.log.read_text())
+        printed = " ".join(self.log.read_text().split())
+        self.assertIn("locks and expiries", printed)
+        self.assertIn("1 job may have lost a lock", printed)
+        self.assertIn("replace the jobs that have lost a lock", printed)
         self.serve()
         self.assertEqual([(one.info().held, one.info().lock) for one in (first, second)],
                          [(True, None), (True, "user-7")])

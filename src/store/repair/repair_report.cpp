@@ -83,6 +83,7 @@ constexpr Phrase k_next_steps[] = {
     {"unproven_records", "check the log's last records"},
     {"tenants_remain", "repair the data directory again, for its other tenants"},
     {"jobs_held", "review `varve job list STORE --held`"},
+    {"terms_lost", "replace the jobs that have lost a lock or an expiry"},
     {"settings_lost policy_changes", "check `varve job policy STORE`", true},
     {"schedules_go_back", "check `varve job schedules STORE`"},
     {"retention_lost", "run `varve compact STORE --retention TIME`"},

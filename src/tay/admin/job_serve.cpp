@@ -167,7 +167,7 @@ Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
       if (statistics && statistics->listener.overdue_runs != 0) {
         service.log(
             "a run that timed out or was cancelled may still occupy its worker, and the next "
-            "server will not know of it; restart the workers if it hangs");
+            "server will not know of it or of its lock; restart the workers if it hangs");
       }
       return {};
     }

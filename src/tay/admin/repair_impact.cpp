@@ -61,6 +61,31 @@ void tell_backup_jobs(const BackupJobs& backup, bool are_taken, AffectedJobs& af
   }
 }
 
+// Names the jobs that can still run and have no entry in the damaged files of terms. A job that
+// never had an entry looks the same. The harm is counted in the jobs' holds.
+void tell_lost_terms(io::Directory& root, const JobTable& jobs, SalvageReport& report) {
+  TermsFile terms(root);
+  if (!terms.load() || terms.check()) {
+    return;
+  }
+  Json::Array items;
+  for (std::size_t i = 0; i < jobs.size(); ++i) {
+    const Job& job = jobs.jobs()[i];
+    const bool can_run = !is_terminal(job.state) || job.state == JobState::discarded;
+    if (can_run && terms.find(job) == nullptr) {
+      items.push_back(affected_job(job.id, job.state, jobs.text(job.worker)));
+    }
+  }
+  if (const std::uint64_t count = items.size(); count != 0) {
+    model::add_consequence(
+        report, {"terms_lost", Harm::none, Bound::at_most, count,
+                 count_of(count, "job") +
+                     " may have lost a lock, an expiry or a timeout, and would run without it; if "
+                     "a job needs one, enqueue it again instead of releasing or retrying it",
+                 std::move(items)});
+  }
+}
+
 JobState state_after_event(const Event& event) {
   switch (event.type) {
     case EventType::inserted:
@@ -284,6 +309,7 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
   if (has_backup_jobs) {
     tell_backup_jobs(*backup_, holds_jobs_, affected, report);
   }
+  tell_lost_terms(*snapshot_.root, jobs, report);
   const bool may_hold = affected.may_repeat_jobs() || has_backup_jobs;
   for (Consequence& one : std::move(affected).consequences(holds_jobs_)) {
     model::add_consequence(report, std::move(one));

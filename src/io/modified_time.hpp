@@ -1,21 +1,30 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Sets FileIdentity::modified_ns. Only the operating system's files allow that.
+// Sets FileIdentity::modified_ns, where the file system allows that.
 #pragma once
 
-#include <sys/stat.h>
-
+#include <cerrno>
 #include <cstdint>
 
-#include "io/system_file.hpp"
+#include "io/ability.hpp"
+#include "varve/file_system.hpp"
 
 namespace varve::io {
 
-// Returns false if the time stays as it was. The new one is durable once the file is synced.
-inline bool set_modified_time(File& file, std::int64_t time_ns) {
-  constexpr std::int64_t k_second_ns = 1'000'000'000;
-  const auto descriptor = descriptor_of(file);
-  const timespec times[] = {{0, UTIME_OMIT}, {time_ns / k_second_ns, time_ns % k_second_ns}};
-  return descriptor && ::futimens(*descriptor, times) == 0;
+// What a File also implements if its time can be set.
+class SettableTime {
+ public:
+  virtual ~SettableTime() = default;
+  // The time is durable after File::sync(), but not after data_sync(). A failure changes nothing
+  // and does not poison the handle. EPERM if the file belongs to another user.
+  virtual Result<void> set_modified_time(std::int64_t time_ns) = 0;
+};
+
+inline Result<void> set_modified_time(File& file, std::int64_t time_ns) {
+  auto* const settable = ability<SettableTime>(file);
+  if (settable == nullptr) {
+    return fail_errno(ENOTSUP, "set_time", file.path());
+  }
+  return settable->set_modified_time(time_ns);
 }
 
 }  // namespace varve::io

@@ -8,12 +8,14 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <chrono>
 #include <limits>
 
 #include "base/interrupt.hpp"
 #include "base/reasons.hpp"
 #include "io/fallbacks.hpp"
 #include "io/fork.hpp"
+#include "io/modified_time.hpp"
 #include "io/posix_calls.hpp"
 #include "io/read_meter.hpp"
 #include "io/system_file.hpp"
@@ -76,7 +78,7 @@ FileIdentity identity_from(const struct stat& info) {
 
 namespace {
 
-class PosixFile final : public SystemFile {
+class PosixFile final : public SystemFile, public SettableTime {
  public:
   PosixFile(Descriptor descriptor, std::string path, const std::string& origin,
             const FileIdentity& opened, std::uint64_t forks)
@@ -173,6 +175,14 @@ class PosixFile final : public SystemFile {
       return fail_errno(ENOTSUP, "punch_hole", path_);
     }
     return punched;
+  }
+
+  Result<void> set_modified_time(std::int64_t time_ns) override {
+    VARVE_TRY(usable());
+    const std::chrono::nanoseconds time(time_ns);
+    const auto seconds = std::chrono::floor<std::chrono::seconds>(time);
+    const timespec times[] = {{0, UTIME_OMIT}, {seconds.count(), (time - seconds).count()}};
+    return ::futimens(fd(), times) == 0 ? Result<void>() : fail_errno(errno, "set_time", path_);
   }
 
   Result<std::optional<std::uint64_t>> next_data(std::uint64_t offset) const override {

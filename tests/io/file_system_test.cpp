@@ -13,6 +13,7 @@
 #include <filesystem>
 
 #include "base/bytes.hpp"
+#include "io/modified_time.hpp"
 #include "tests/sim/simulated.hpp"
 
 namespace varve::io {
@@ -311,6 +312,17 @@ TEST_P(BothFileSystems, IdentitiesTellObjectsApart) {
   EXPECT_GT(a.modified_ns, 0);
   EXPECT_EQ(directory_->identity()->type, FileType::directory);
   EXPECT_EQ(error_of(directory_->identity_of("nothing")), ENOENT);
+}
+
+TEST_P(BothFileSystems, ATimeThatWasSetLastsUntilTheNextWrite) {
+  constexpr std::int64_t k_time_ns = 1'000'000'000'250'000'000;
+  put("a", "A");
+  ASSERT_TRUE(set_modified_time(*file("a"), k_time_ns));
+  EXPECT_EQ(directory_->identity_of("a")->modified_ns, k_time_ns);
+  EXPECT_GT(directory_->identity_of("a")->changed_ns, k_time_ns);
+  EXPECT_EQ(get("a"), "A");
+  put("a", "B");
+  EXPECT_GT(directory_->identity_of("a")->modified_ns, k_time_ns);
 }
 
 TEST_P(BothFileSystems, LocksBetweenHandles) {

@@ -4,9 +4,11 @@
 
 #include <gtest/gtest.h>
 
+#include "arena/log/consumer_file.hpp"
 #include "tests/backup/backed_up_store.hpp"
 #include "tests/exhaustive/every_call.hpp"
 #include "tests/repair/fill_stores.hpp"
+#include "varve/arena_consumer.hpp"
 
 namespace varve::test {
 namespace {
@@ -118,6 +120,65 @@ INSTANTIATE_TEST_SUITE_P(Methods, RepairCrashes,
                            return std::string(one.param.kind) + '_' +
                                   std::string(to_text(one.param.method));
                          });
+
+// A log that has lost its directory of consumers. Its backup has one that took two of five records.
+class RepairOfALostConsumer : public ::testing::Test {
+ protected:
+  RepairOfALostConsumer() {
+    log_.append(4);
+    {
+      const auto consumer = done(arena::Consumer::open(log_.disk, log_.k_path, "mail"));
+      done(consumer->read_batch(2));
+      done(consumer->commit());
+    }
+    saved_time_ns_ = time_in(log_.disk, log_.night() + "/store").value();
+    done(log_.disk.erase(log_.path_of("consumers")));
+  }
+
+  static std::optional<std::int64_t> time_in(io::FileSystem& files, const std::string& path) {
+    return arena::registration_time_ns(*done(files.open_directory(path)), "mail");
+  }
+
+  static void run(io::SimulatedFileSystem& files, Promises& promises) {
+    io::FixedEnvironment environment;
+    promises.acknowledge(repair(FillStore::k_path, consenting_request(files, environment)) ? 1 : 0);
+  }
+
+  // An unfinished repair may make the consumer repeat records, but never skip one.
+  static std::string check_place(io::SimulatedFileSystem& files, const Claim& claim) {
+    const auto consumer = done(arena::Consumer::open(files, FillStore::k_path, "mail"));
+    const std::size_t left = done(consumer->read_batch(9)).size();
+    return left == 3 || (left == 5 && claim.owed() == 0) ? "" : std::to_string(left) + " are left";
+  }
+
+  BackedUpStore log_{"log"};
+  std::int64_t saved_time_ns_ = 0;
+};
+
+TEST_F(RepairOfALostConsumer, ItsPlaceAndRegistrationTimeSurviveEveryCrash) {
+  int with_own_time = 0;
+  const auto check = [&](io::SimulatedFileSystem& files, const Claim& claim) -> std::string {
+    const auto time_ns = time_in(files, FillStore::k_path);
+    with_own_time += time_ns && time_ns != saved_time_ns_ ? 1 : 0;
+    if (claim.owed() != 0 && time_ns != saved_time_ns_) {
+      return "a finished repair has lost the registration time";
+    }
+    return check_place(files, claim);
+  };
+  const CrashOutcome crashes = every_crash(log_.disk.image(), run, check);
+  EXPECT_EQ(crashes.problems, 0U) << crashes.first_problem;
+  EXPECT_GT(with_own_time, 0);
+  Promises promises(log_.disk);
+  run(log_.disk, promises);
+  EXPECT_EQ(promises.acknowledged(), 1U);
+}
+
+TEST_F(RepairOfALostConsumer, NoFailingCallMakesItSkipARecord) {
+  const CallOutcome failures =
+      every_call(log_.disk.image(), run, check_place,
+                 {.calls = io::k_changing_calls, .kinds = {io::FaultKind::io_error}});
+  EXPECT_EQ(failures.problems, 0U) << failures.first_problem;
+}
 
 TEST(RepairCall, AsksOnceAndChangesNothingWithoutConsent) {
   FillStore store("jss");

@@ -11,6 +11,7 @@
 
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
+#include "io/modified_time.hpp"
 #include "tests/io/text_of.hpp"
 
 namespace varve::io {
@@ -54,6 +55,27 @@ TEST_F(CrashTest, DataAndLengthAreSeparate) {
   EXPECT_EQ(contents(files_, CrashKind::kill), (std::set<std::string>{"oldnew"}));
   ASSERT_TRUE(file_->data_sync());
   EXPECT_EQ(contents(files_, CrashKind::power_cut), (std::set<std::string>{"oldnew"}));
+}
+
+TEST_F(CrashTest, ATimeThatWasSetNeedsAFullSync) {
+  using Times = std::set<std::int64_t>;
+  const auto times_after_a_crash = [&] {
+    Times out;
+    for_each_crash(files_.recording(), {.only_last_point = true}, [&](const CrashState& state) {
+      out.insert(state.restart()->identity_of("/a")->modified_ns);
+      return true;
+    });
+    return out;
+  };
+  const std::int64_t before = file_->identity()->modified_ns;
+  files_.set_fault(Fault{.calls = k_changing_calls});
+  EXPECT_FALSE(set_modified_time(*file_, 7));
+  EXPECT_EQ(times_after_a_crash(), Times{before});
+  ASSERT_TRUE(set_modified_time(*file_, 7));
+  ASSERT_TRUE(file_->data_sync());
+  EXPECT_EQ(times_after_a_crash(), (Times{7, before}));
+  ASSERT_TRUE(file_->sync());
+  EXPECT_EQ(times_after_a_crash(), Times{7});
 }
 
 TEST_F(CrashTest, WritesAreUnordered) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/checksum.hpp"
+#include "tests/sim/simulated_time.hpp"
 
 namespace varve::io {
 
@@ -29,10 +30,20 @@ CrashTracker::CrashTracker(const simulated::Recording& recording)
       folded_(recording.baseline),
       positions_(recording.effects.size(), -1),
       seen_(recording.baseline.size(), 0) {
-  hashes_.push_back(0);
-  for (std::size_t inode = 1; inode < folded_.size(); ++inode) {
-    hashes_.push_back(hash_node(*folded_[inode]));
+  for (const Effect& effect : recording.effects) {
+    if (sets_time(effect)) {
+      with_set_time_.insert(effect.inode);
+    }
   }
+  hashes_.push_back(0);
+  for (InodeNumber inode = 1; inode < folded_.size(); ++inode) {
+    hashes_.push_back(hash_of(inode, *folded_[inode]));
+  }
+}
+
+std::uint64_t CrashTracker::hash_of(InodeNumber inode, const Node& node) const {
+  const std::int64_t time_ns = with_set_time_.contains(inode) ? node.modified_ns : 0;
+  return hash_node(node) + static_cast<std::uint64_t>(time_ns);
 }
 
 void CrashTracker::step() {
@@ -85,7 +96,7 @@ void CrashTracker::fold(InodeNumber inode, Track& track) {
     apply(*node, recording_.effects[*effect]);
   }
   track.rest.erase(track.rest.begin(), first_open);
-  hashes_[inode] = hash_node(*node);
+  hashes_[inode] = hash_of(inode, *node);
   folded_[inode] = std::move(node);
 }
 
@@ -202,7 +213,7 @@ CrashTracker::Variant CrashTracker::build(InodeNumber inode, const Track& track,
     }
   }
   node->content.cut(node->content.size());  // bytes that came without their length
-  const std::uint64_t hash = hash_node(*node);
+  const std::uint64_t hash = hash_of(inode, *node);
   return {std::move(node), hash};
 }
 

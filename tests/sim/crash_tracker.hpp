@@ -4,6 +4,7 @@
 #pragma once
 
 #include <unordered_map>
+#include <unordered_set>
 
 #include "tests/sim/crash.hpp"
 
@@ -58,6 +59,8 @@ class CrashTracker {
     std::unordered_map<std::vector<std::uint64_t>, Variant, KeyHash> variants;
   };
 
+  // Two states differ by a file's time only if a call has set it.
+  std::uint64_t hash_of(simulated::InodeNumber inode, const simulated::Node& node) const;
   void settle(const std::vector<std::uint32_t>& effects);
   void fold(simulated::InodeNumber inode, Track& track);
   void refresh_open();
@@ -67,6 +70,7 @@ class CrashTracker {
                 const std::vector<CrashDecision>& decisions, bool kill) const;
 
   const simulated::Recording& recording_;
+  std::unordered_set<simulated::InodeNumber> with_set_time_;
   std::uint32_t point_ = 0;
   std::array<std::uint64_t, simulated::k_mark_slots> marks_{};
   std::vector<Status> status_;

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "tests/sim/simulated_time.hpp"
+
 namespace varve::io {
 
 using simulated::Effect;
@@ -242,14 +244,24 @@ void SimulatedFileSystem::Core::allocate(InodeNumber inode, std::uint64_t offset
   }
 }
 
-void SimulatedFileSystem::Core::make_durable(InodeNumber inode) {
+void SimulatedFileSystem::Core::set_modified_time(InodeNumber inode, std::int64_t time_ns) {
+  issue(simulated::time_effect(inode, time_ns));
+}
+
+void SimulatedFileSystem::Core::make_durable(InodeNumber inode, Synced synced) {
   const auto found = pending_.find(inode);
   if (found == pending_.end()) {
     return;
   }
   Event event;
   event.kind = Event::Kind::durable;
-  for (const std::uint32_t index : found->second) {
+  const std::vector<std::uint32_t> pending = std::move(found->second);
+  pending_.erase(found);
+  for (const std::uint32_t index : pending) {
+    if (synced == Synced::data && sets_time(recording_.effects[index])) {
+      pending_[inode].push_back(index);
+      continue;
+    }
     if (is_durable_[index]) {
       continue;  // already, as something that another directory's effect needed
     }
@@ -261,7 +273,6 @@ void SimulatedFileSystem::Core::make_durable(InodeNumber inode) {
     is_durable_[index] = true;
     event.effects.push_back(index);
   }
-  pending_.erase(found);
   if (!event.effects.empty()) {
     recording_.events.push_back(std::move(event));
   }

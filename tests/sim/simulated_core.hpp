@@ -49,6 +49,7 @@ class SimulatedFileSystem::Core {
   void resize(InodeNumber inode, std::uint64_t size_bytes);
   void punch(InodeNumber inode, std::uint64_t offset, std::uint64_t length);
   void allocate(InodeNumber inode, std::uint64_t offset, std::uint64_t length);
+  void set_modified_time(InodeNumber inode, std::int64_t time_ns);
   // Lets `name` lead to `target`, or to nothing for 0.
   void set_name(InodeNumber directory, const std::string& name, InodeNumber target);
   void rename(InodeNumber from_directory, const std::string& from, InodeNumber to_directory,
@@ -58,7 +59,8 @@ class SimulatedFileSystem::Core {
   int check_rename(InodeNumber from_directory, const std::string& from, InodeNumber to_directory,
                    const std::string& to, bool replace) const;
 
-  void make_durable(InodeNumber inode);
+  enum class Synced : std::uint8_t { all, data };  // `data` omits a time that was set
+  void make_durable(InodeNumber inode, Synced synced = Synced::all);
   void lose(InodeNumber inode);
   void settle();
   void mark(std::uint64_t value, std::uint32_t slot = 0);

@@ -3,6 +3,7 @@
 #include <cerrno>
 
 #include "io/fallbacks.hpp"
+#include "io/modified_time.hpp"
 #include "tests/sim/simulated_core.hpp"
 
 namespace varve::io {
@@ -13,7 +14,7 @@ namespace {
 constexpr std::uint64_t k_largest_file_bytes = std::uint64_t{1} << 43;
 constexpr std::uint64_t k_largest_allocation_bytes = std::uint64_t{1} << 30;
 
-class SimulatedFile final : public File {
+class SimulatedFile final : public File, public SettableTime {
  public:
   using Core = SimulatedFileSystem::Core;
 
@@ -120,6 +121,14 @@ class SimulatedFile final : public File {
     return {};
   }
 
+  Result<void> set_modified_time(std::int64_t time_ns) override {
+    VARVE_TRY(usable());
+    VARVE_TRY(announce(CallKind::write, "set_time"));
+    const auto held = core_->lock();
+    core_->set_modified_time(inode_, time_ns);
+    return {};
+  }
+
   Result<std::optional<std::uint64_t>> next_data(std::uint64_t offset) const override {
     VARVE_TRY(announce(CallKind::seek, "seek"));
     const auto held = core_->lock();
@@ -131,8 +140,8 @@ class SimulatedFile final : public File {
     return core_->node(inode_).content.next_hole(offset);
   }
 
-  Result<void> sync() override { return sync_as(CallKind::sync); }
-  Result<void> data_sync() override { return sync_as(CallKind::sync); }
+  Result<void> sync() override { return sync_as(Core::Synced::all); }
+  Result<void> data_sync() override { return sync_as(Core::Synced::data); }
 
   Result<FileIdentity> identity() const override {
     VARVE_TRY(announce(CallKind::identity, "stat"));
@@ -198,15 +207,15 @@ class SimulatedFile final : public File {
     }
     return {};
   }
-  Result<void> sync_as(CallKind kind) {
+  Result<void> sync_as(Core::Synced synced) {
     VARVE_TRY(usable());
-    const auto fault = core_->begin(kind, path_);
+    const auto fault = core_->begin(CallKind::sync, path_);
     const auto held = core_->lock();
     if (fault) {
       core_->lose(inode_);
       return poison(errno_of(*fault), "sync");
     }
-    core_->make_durable(inode_);
+    core_->make_durable(inode_, synced);
     return {};
   }
 

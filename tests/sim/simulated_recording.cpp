@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/checksum.hpp"
+#include "tests/sim/simulated_time.hpp"
 
 namespace varve::io::simulated {
 
@@ -31,6 +32,11 @@ void apply_sectors(Node& node, const Effect& effect, std::uint64_t first_sector,
 }
 
 void apply(Node& node, const Effect& effect) {
+  if (sets_time(effect)) {
+    node.modified_ns = time_set_by(effect);
+    node.changed_ns = effect.time_ns;
+    return;
+  }
   switch (effect.kind) {
     case EffectKind::data:
       node.content.write(*effect.bytes, effect.offset);

@@ -273,6 +273,7 @@ Result<void> set_registration_time(const io::Directory& arena, const std::string
   VARVE_ASSIGN(const auto directory, arena.open_directory(k_consumers_directory));
   VARVE_ASSIGN(const auto marker,
                directory->open_file(name + k_registered_suffix, io::OpenMode::read_write));
+  // The marker's own time can only draw a needless warning, which is no reason to stop a repair.
   if (io::set_modified_time(*marker, time_ns)) {
     VARVE_TRY(marker->sync());
   }

@@ -84,7 +84,7 @@ bool is_registered(const io::Directory& arena, const std::string& name);
 // When it has finished, or when a copy of the log was made. Unset if that cannot be read.
 std::optional<std::int64_t> registration_time_ns(const io::Directory& arena,
                                                  const std::string& name);
-// Durable on return, but has no effect on a file system that cannot set the time.
+// Durable on return, but has no effect if the file system fails to set the time.
 Result<void> set_registration_time(const io::Directory& arena, const std::string& name,
                                    std::int64_t time_ns);
 // ErrorCode::locked if a handle is known to have this consumer open. It takes no lock.

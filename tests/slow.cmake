@@ -21,7 +21,7 @@ string(JOIN "|" varve_slowest_tests
   "^aged" "^docs.examples" "^exports.(changes|postgres)" "^oracle"
   "^python.(lookups|options|queries|shortcuts|tables)" "^queue.(calls|tasks|waits|workers)"
   "^record.(history|record|refetch|unattended)"
-  "^repair.(command|nightly|replaced_store|service)")
+  "^repair.(command|replaced_store|service)")
 
 # The tests with two sizes have the label `scaled`. ctest runs the small size, or the full one if
 # VARVE_TEST_FULL=1. These read that variable themselves:
@@ -30,7 +30,7 @@ string(JOIN "|" varve_self_scaling_tests
   "^life.(LogLife.KeepsThem|ListingLife.Undoes)"
   "postgres_life" "^python.(lookups|meaning|options|package|pages|queries|shortcuts)$"
   "^record.(refetch|unattended)$" "^exports.changes$" "^oracle"
-  "^repair.(command|drill|nightly|replaced_store|service|single_damage)$"
+  "^repair.(command|drill|nightly.*|replaced_store|service|single_damage)$"
   "^kladde.compile_warnings$" "^compile_fail.old_standard$")
 
 # These C++ tests use `scaled()` or `small_run()` of support.hpp, and get VARVE_TEST_SMALL=1.

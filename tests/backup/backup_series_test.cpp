@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// `backup --into` under crashes. tests/repair/nightly_test.py runs the command itself.
+// `backup --into` under crashes. tests/repair/nightly_pruning_test.py runs the command itself.
 #include "store/backup/backup_series.hpp"
 
 #include "store/backup/backup_directory.hpp"

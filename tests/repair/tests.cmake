@@ -10,12 +10,11 @@ if(COMMAND varve_aged_test)
   varve_aged_test(repair.single_damage "${CMAKE_CURRENT_LIST_DIR}/single_damage_test.py")
 endif()
 if(TARGET varve_tool AND TARGET varve_python)
-  add_test(NAME repair.nightly
-           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/nightly_test.py")
-  add_test(NAME repair.queue_backup
-           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/queue_backup_test.py")
-  add_test(NAME repair.keeps
-           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/keeps_test.py")
-  set_tests_properties(repair.nightly repair.queue_backup repair.keeps PROPERTIES ENVIRONMENT
-    "PYTHONPATH=${PROJECT_BINARY_DIR}/bindings/python;VARVE=$<TARGET_FILE:varve_tool>")
+  foreach(name keeps nightly nightly_advice nightly_consumers nightly_drops nightly_pruning
+               queue_backup)
+    add_test(NAME repair.${name}
+             COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/${name}_test.py")
+    set_tests_properties(repair.${name} PROPERTIES ENVIRONMENT
+      "PYTHONPATH=${PROJECT_BINARY_DIR}/bindings/python;VARVE=$<TARGET_FILE:varve_tool>")
+  endforeach()
 endif()

@@ -173,6 +173,7 @@ TEST_F(RecordInput, VerifyNamesWhatAnEditorAddedToAnArena) {
   ASSERT_EQ(run_real({"compact", store}).exit_code, 0);
   for (const auto& [name, before, after, cause] :
        {std::array{"/vectors_data.bin/CURRENT", "", "\r\n", "a line end"},
+        {"/vectors_data.bin/CURRENT", "", "\n", "save it with the name alone"},
         {"/vectors_data.bin/CURRENT", "\xef\xbb\xbf", "", "a byte order mark"},
         {"/store.json", "\xef\xbb\xbf", "", "a byte order mark"}}) {
     const std::string original = read_file(store + name);

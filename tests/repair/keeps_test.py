@@ -57,6 +57,17 @@ class Consumers(QueueTest):
         with varve.Consumer("outbox", str(name)) as consumer:
             return [record.payload for record in consumer.read_batch(limit=1000)]
 
+    def test_a_command_that_a_consumer_blocks_does_not_blame_the_writer(self):
+        self.outbox([b"first", b"second", b"third"], [1])
+        path, offset = self.find(b"second")
+        with varve.Consumer("outbox", "1"):
+            overwrite(path, offset + 16, b"x")
+            for words in (["repair", "--yes"], ["recover", "--remove-consumer=1"]):
+                done = subprocess.run([VARVE, *words, "outbox"], capture_output=True, text=True,
+                                      check=False)
+                self.assertEqual(done.returncode, 75, done.stderr)
+                self.assertIn("stop that consumer", done.stderr)
+
     def test_each_continues_after_the_last_surviving_record_that_it_took(self):
         payloads = [random.Random(number).randbytes(100) for number in range(90)]
         for first in (0, 20, 33, 50, 80):

@@ -28,7 +28,7 @@ std::string editing_trace(std::string_view text, bool is_bare_name) {
     return ": the file is UTF-16; save it as UTF-8 without a byte order mark";
   }
   if (is_bare_name && text.find_first_of("\r\n\t ") != std::string_view::npos) {
-    return ": the file has a line end or other white space; remove it";
+    return ": the file has a line end or other white space; save it with the name alone";
   }
   return {};
 }

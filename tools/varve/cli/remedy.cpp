@@ -30,6 +30,8 @@ constexpr std::string_view k_checked_by_library =
     "did collection partition id table lexicon passphrase-file";
 constexpr std::string_view k_usage_reason = "usage";
 constexpr std::string_view k_lock_is_held = "locked";
+// A log's consumer locks the file with its place, whether or not a writer is running.
+constexpr std::string_view k_consumer_place_suffix = ".place";
 
 std::string command_on(const Session& session, const char* verb, const std::string& store,
                        const char* flag = "") {
@@ -148,7 +150,9 @@ std::string next_step(const Session& session, const Error& error, const std::str
   }
   if (error.code == ErrorCode::locked && error.reason == k_lock_is_held &&
       verb.group == Group::write) {
-    return "stop the other writer, or try again later";
+    return error.path.ends_with(k_consumer_place_suffix)
+               ? "stop that consumer first"
+               : "stop the other writer, or try again later";
   }
   if (error.code == ErrorCode::locked && verb.name == "repair" &&
       error.reason != reasons::k_changed) {

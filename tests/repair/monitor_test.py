@@ -102,6 +102,21 @@ class Monitor(RepairTest):
         self.assertIn(f"rename or delete backups/{kept.name};", said)
         self.repair(*shlex.split(said.split("`")[1])[2:], expect=1)
 
+    def test_a_backup_that_was_written_to_fails_it(self):
+        for kind in formats("arena", "jss", "tay2", "kladde"):
+            with self.subTest(kind):
+                store, _ = self.backed_up(kind)
+                (backup,) = self.work.glob("backups/*")
+                self.add(kind, backup / kind, RECORDS)
+                self.varve("restore", backup, "-o", "restored", expect=2)
+                failure = self.varve("verify", "--max-age", "1h", "backups", expect=2).stdout
+                self.assertIn("cannot be restored", " ".join(failure.split()))
+                self.add(kind, store, RECORDS)
+                self.varve("backup", store, *KEEP)
+                newest = max(self.work.glob("backups/*"))
+                self.varve("verify", "--max-age", "1h", newest)
+                remove(*self.work.iterdir())
+
     def test_the_option_needs_a_series_and_a_day(self):
         store, _ = self.backed_up("jss")
         self.varve("backup", store, "-o", "copy", "--keep-daily", 7, expect=64)
@@ -122,6 +137,15 @@ class NewMachine(RepairTest):
         self.consent(lines)
         self.assertEqual(self.held(self.work / "jobs"), RECORDS + 1)
         self.varve("repair", "jobs", "--restore", "backups", "--yes", expect=66)
+
+    def test_a_damaged_backup_is_not_advised_again(self):
+        store, extents = self.backed_up("jss")
+        (backup,) = self.work.glob("backups/*")
+        self.damage(backup / "jss", extents[1])
+        refusal = self.varve("repair", store, "--restore", backup, expect=2).stderr
+        self.assertIn("name another backup", refusal)
+        self.varve("salvage", backup, "-o", "new", expect=2)
+        self.assertEqual(self.records_in("jss", self.work / "new"), ALL - {1})
 
     def test_the_name_selects_one_of_several_stores(self):
         self.backed_up("tay2")

@@ -62,6 +62,8 @@ std::unexpected<Error> refuse(const RepairSubject& store, const Evidence& found,
     if (!found.obstacle) {
       why += ", or see `varve salvage --help` for a copy whose values you must check yourself";
     }
+  } else if (!store.request.restore.empty()) {
+    why += "; name another backup, or save this one's intact records with `varve salvage`";
   } else if (found.other_backup.empty()) {
     why +=
         "; none of the backups can be restored, unless you pass --restore BACKUP for one that was "

@@ -99,12 +99,18 @@ Result<void> require_intact_backup(Session& session, const std::string& place) {
   request.threads = target.threads;
   FindingList findings;
   VARVE_ASSIGN(const VerifyReport report, view->verify(request, findings));
-  if (store::is_good_backup(report.verdict, findings)) {
-    return {};
+  if (!store::is_good_backup(report.verdict, findings)) {
+    return fail(ErrorCode::damaged, "backup-unverified",
+                report.verdict <= Verdict::torn ? "it lacks records"
+                                                : fmt::format("it is {}", to_text(report.verdict)));
   }
-  return fail(ErrorCode::damaged, "backup-unverified",
-              report.verdict <= Verdict::torn ? "it lacks records"
-                                              : fmt::format("it is {}", to_text(report.verdict)));
+  // Such a backup is a valid store, but a restore accepts no difference from the catalogue.
+  if (std::ranges::any_of(findings.findings(),
+                          [](const Finding& one) { return one.code == "catalogue-outdated"; })) {
+    return fail(ErrorCode::damaged, "backup-unverified",
+                "a program has written to it, so it cannot be restored");
+  }
+  return {};
 }
 
 BackupProblem unexplained_loss(const std::string& name, const std::string& reason) {

@@ -199,6 +199,25 @@ class AnyDatabase:
         self.assertEqual(valid.stdout.split()[-1], "4")
         self.assertIn("hides 3 more", self.feed())
 
+    def test_a_row_whose_record_has_expired_follows_the_lexicon_only_after_a_refetch(self):
+        self.lexicon(PLAY, {"id": TIME})
+        self.ada.put(PLAY, "a", {"id": "x"})
+        self.feed()
+        varve("seal", self.archive)
+        self.ada.put(PLAY, "b", {"id": NOON})
+        self.feed()
+        varve("seal", self.archive)
+        feed = self.start(*self.command(), "--keep", "1B")
+        wait_until(lambda: not (self.archive / "seg_0000000000.jss").exists(), "the expiry")
+        feed.stop()
+        self.lexicon(PLAY, {"id": TEXT})
+        said = self.feed("--keep", "all", "--also-valid", self.lexicons)
+        query = "select id_text from active_play where uri like '%/a'"
+        self.assertEqual(self.values(query), [])
+        self.feed("--refetch", "all")
+        self.assertEqual(self.values(query), ["x"])
+        self.assertRegex(said, "could not be checked, .* even with --also-valid")
+
     def test_a_running_feed_reports_and_counts_invalid_records(self):
         self.lexicon(PLAY, {"id": TEXT})
         self.feed()

@@ -109,8 +109,8 @@ Result<Database::Texts> count_validity_changes(const DatabaseLoad& loaded,
                     tables[at].name, tables[at].view, change_of_view(hidden, shown)));
     if (unchecked > 0) {
       messages.back() += fmt::format(
-          "; {} row(s) could not be checked, and stay as they were until their records arrive "
-          "again",
+          "; {} row(s) could not be checked, and stay as they were, even with --also-valid, until "
+          "their records arrive again",
           unchecked);
     }
   }

@@ -285,7 +285,7 @@ if(TARGET varve_tool AND VARVE_BUILD_PYTHON)
                    $<TARGET_FILE:varve_tool>)
   set_tests_properties(python.tables PROPERTIES
     ENVIRONMENT "PYTHONPATH=${package};VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
-  foreach(name commands queries options)
+  foreach(name commands queries options strict)
     add_test(NAME python.${name}
              COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/python/test_${name}.py")
     set_tests_properties(python.${name} PROPERTIES

@@ -30,6 +30,7 @@ constexpr const char* k_since = "since_us";               // inclusive, microsec
 constexpr const char* k_until = "until_us";               // exclusive
 constexpr const char* k_filters = "filters";              // ['did=...', 'collection=...']
 constexpr const char* k_skip_damage = "skip_damage";      // else damage ends the query
+constexpr const char* k_strict = "strict";                // as `varve sql --strict`
 constexpr const char* k_lexicon = "lexicon";              // a file that defines further tables
 constexpr const char* k_json = "json";                    // false: JSON columns are VARCHAR
 constexpr const char* k_extra_columns = "extra_columns";  // 'mentions, record'
@@ -174,13 +175,21 @@ Result<void> read_parameters(DuckdbHandle info, const Format& format, const std:
 }
 
 // Damage ends the query, unless it is to be skipped: nobody reads the host's stderr. A torn tail is
-// what every store has while it is written.
-Result<void> refuse_damage(const Finding& finding) {
-  if (finding.severity != Severity::error || finding.verdict == Verdict::torn) {
+// what every store has while it is written. A strict scan ends there, however, perhaps before
+// intact rows, so its query must fail.
+Result<void> refuse_damage(const Finding& finding, bool strict) {
+  const bool is_torn = finding.verdict == Verdict::torn;
+  if (finding.severity != Severity::error || (is_torn && !strict)) {
     return {};
   }
   Error error = to_error(finding);
-  error.message += " (skip_damage := true reads the intact rows)";
+  if (is_torn) {
+    error.message += " (strict := false reads the intact rows)";
+  } else if (strict) {
+    error.message += " (skip_damage := true instead of strict reads the intact rows)";
+  } else {
+    error.message += " (skip_damage := true reads the intact rows)";
+  }
   return std::unexpected(std::move(error));
 }
 
@@ -198,7 +207,12 @@ Result<query::DuckdbTable> bind_table(DuckdbHandle info, std::string name) {
   source.files = &io::posix_file_system();
   source.path = located.path;
   const bool skip_damage = integer(info, k_skip_damage).value_or(0) != 0;
+  const bool strict = integer(info, k_strict).value_or(0) != 0;
+  if (skip_damage && strict) {
+    return refuse("pass either skip_damage or strict");
+  }
   source.request.partial = skip_damage;
+  source.request.strict = strict;
   if (const Value lexicon(duckdb().bind_get_named_parameter(info, k_lexicon)); lexicon.given()) {
     source.open.options[k_lexicon] = lexicon.text();
   }
@@ -220,8 +234,8 @@ Result<query::DuckdbTable> bind_table(DuckdbHandle info, std::string name) {
   // DuckDB 1 does not show whether two scans belong to one run of a prepared statement.
   table.copies_rows = !std::string_view(duckdb().library_version()).starts_with("v1.");
   table.json_type = integer(info, k_json).value_or(1) != 0;
-  table.found = [skip_damage](const Finding& finding) {
-    return skip_damage ? Result<void>() : refuse_damage(finding);
+  table.found = [skip_damage, strict](const Finding& finding) {
+    return skip_damage ? Result<void>() : refuse_damage(finding, strict);
   };
   VARVE_ASSIGN(table.opened, table.open());
   if (!extra.empty() &&
@@ -253,7 +267,7 @@ bool register_table(DuckdbHandle connection, const std::string& table) {
     for (const char* parameter : {"since", "until", k_lexicon, k_extra_columns}) {
       add_parameter(function, parameter, output::k_duckdb_text);
     }
-    for (const char* parameter : {k_skip_damage, k_json, k_active_only}) {
+    for (const char* parameter : {k_skip_damage, k_strict, k_json, k_active_only}) {
       add_parameter(function, parameter, output::k_duckdb_boolean);
     }
     duckdb().table_function_add_named_parameter(function, k_filters, texts);

@@ -3,6 +3,7 @@
 #include <sqlite3ext.h>
 SQLITE_EXTENSION_INIT1
 
+#include <cstdint>
 #include <exception>
 #include <new>
 #include <string>
@@ -22,11 +23,14 @@ namespace varve::query {
 
 namespace {
 
+// What the third argument asks for.
+enum class Mode : std::uint8_t { ordinary, skip_damage, strict };
+
 // What stands in the brackets of `using varve(...)`.
 struct Arguments {
   std::string path;
   std::string table = "log";
-  bool skip_damage = false;
+  Mode mode = Mode::ordinary;
 };
 
 // An argument as SQLite hands it over: its text, often with quotes around it.
@@ -54,26 +58,28 @@ std::unexpected<Error> refuse(std::string message) {
 Result<Arguments> read_arguments(int count, const char* const* texts) {
   Arguments out;
   if (count < 4 || count > 6) {
-    return refuse("usage: using varve('PATH' [, 'TABLE' [, 'skip damage']])");
+    return refuse("usage: using varve('PATH' [, 'TABLE' [, 'skip damage' | 'strict']])");
   }
   out.path = unquoted(texts[3]);
   if (count > 4) {
     out.table = unquoted(texts[4]);
   }
   if (count > 5) {
-    if (unquoted(texts[5]) != "skip damage") {
-      return refuse("the third argument can only be 'skip damage'");
+    const std::string mode = unquoted(texts[5]);
+    if (mode != "skip damage" && mode != "strict") {
+      return refuse("the third argument can only be 'skip damage' or 'strict'");
     }
-    out.skip_damage = true;
+    out.mode = mode == "strict" ? Mode::strict : Mode::skip_damage;
   }
   return out;
 }
 
 // Nobody reads the host's stderr: damage ends the query, unless the table was made to skip it. A
-// torn tail is what every store has while it is written, and only logged.
+// torn tail is what every store has while it is written, and only logged. A strict scan ends there,
+// however, perhaps before intact records, so its query must fail.
 class Observer final : public TableObserver {
  public:
-  explicit Observer(bool skip_damage) : skip_damage_(skip_damage) {}
+  explicit Observer(Mode mode) : mode_(mode) {}
   Result<void> found(Finding finding) override {
     if (finding.code == model::k_no_index_code) {
       sqlite3_log(SQLITE_WARNING, "varve: %s", finding.message.c_str());
@@ -82,17 +88,19 @@ class Observer final : public TableObserver {
       return {};
     }
     Error refusal = to_error(finding);
-    if (finding.verdict == Verdict::torn || skip_damage_) {
+    const bool is_torn = finding.verdict == Verdict::torn;
+    if (mode_ == Mode::skip_damage || (is_torn && mode_ != Mode::strict)) {
       sqlite3_log(SQLITE_WARNING, "varve: %s", refusal.text().c_str());
       return {};
     }
-    refusal.message +=
-        " (create the table with the third argument 'skip damage' to read the intact records)";
+    refusal.message += is_torn ? " (create the table without 'strict'"
+                               : " (create the table with the third argument 'skip damage'";
+    refusal.message += " to read the intact records)";
     return std::unexpected(std::move(refusal));
   }
 
  private:
-  bool skip_damage_;
+  Mode mode_;
 };
 
 // What a table of its own owns; the base before the table that refers to it.
@@ -104,7 +112,7 @@ class OpenedTable final : private Owned, public Table {
  public:
   OpenedTable(sqlite3* connection, std::unique_ptr<StoreTables> opened, TableKind kind,
               const Arguments& arguments)
-      : Owned{std::move(opened), Observer(arguments.skip_damage)},
+      : Owned{std::move(opened), Observer(arguments.mode)},
         Table(connection, *Owned::tables, Owned::observer, kind) {}
 };
 
@@ -118,7 +126,8 @@ Result<std::unique_ptr<OpenedTable>> open_table(sqlite3* connection, int count,
   source.files = &io::posix_file_system();
   source.path = located.path;
   source.live = true;  // a connection may last for days
-  source.request.partial = arguments.skip_damage;
+  source.request.partial = arguments.mode == Mode::skip_damage;
+  source.request.strict = arguments.mode == Mode::strict;
   // 'posts with cid'. Unless it is asked for, a newer column could make a statement ambiguous.
   const std::string name = arguments.table.substr(0, arguments.table.find(" with "));
   const std::string extra =

@@ -13,6 +13,7 @@ import shutil
 import sqlite3
 import struct
 import unittest
+import warnings
 
 import varve
 from query_support import ENGINES, VARVE, archive, commit, did, run, scratch, sql
@@ -80,6 +81,18 @@ class StoreSql(unittest.TestCase):
                 result = store.sql(count, engine=engine)
                 self.assertEqual((result.rows, result.findings), ([(ROWS,)], []))
                 self.assertRaises(varve.Error, store.sql, count, engine=engine, strict=True)
+
+    def test_a_strict_statement_or_export_that_ends_at_a_torn_tail_warns(self) -> None:
+        store, count = varve.open(TORN), "select count(did) from log"
+        with self.assertWarnsRegex(UserWarning, "torn tail"):
+            self.assertEqual(store.sql(count, strict=True).rows, [(1,)])
+        with self.assertWarnsRegex(UserWarning, "torn tail"):
+            store.scan(strict=True).export(scratch() / "rows.csv")
+        with warnings.catch_warnings():
+            warnings.simplefilter("error")
+            self.assertEqual(store.sql(count).rows, [(2,)])
+            self.assertEqual(len(list(store.scan(strict=True))), 2)
+            self.assertEqual(varve.open(INTACT).sql(count, strict=True).rows, [(ROWS,)])
 
 
 class Extension:

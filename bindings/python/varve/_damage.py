@@ -59,6 +59,16 @@ def advise(findings: list[dict[str, Any]]) -> None:
             _warn_caller(finding["message"], UserWarning)
 
 
+def warn_of_early_end(findings: list[dict[str, Any]]) -> None:
+    """For a strict statement or export, which ends at its first fault, even at a torn tail."""
+    if any(finding["verdict"] == "torn" for finding in findings):
+        _warn_caller(
+            "with strict=True, reading ended at a torn tail, so intact rows may be missing; try "
+            "again if the store is being written, and otherwise run `varve repair`",
+            UserWarning,
+        )
+
+
 def report(path: str | bytes, findings: list[dict[str, Any]], strict: bool) -> bool:
     """Raises the first loss if `strict`, else warns about it. Returns whether there was one."""
     advise(findings)

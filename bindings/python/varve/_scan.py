@@ -269,6 +269,8 @@ class Scan:
             lost = report["gaps"] or report["verdict"] == "damaged"
             warnings.warn(text, _damage.DamageWarning if lost else UserWarning, stacklevel=2)
         _damage.report(self._source.path, self.findings, self._request.strict)
+        if self._request.strict:
+            _damage.warn_of_early_end(self.findings)
         return dict(report)
 
     def to_pandas(self) -> pandas.DataFrame:

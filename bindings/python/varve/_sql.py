@@ -156,6 +156,8 @@ def run(
         warnings.warn(text, stacklevel=3)
     findings = json.loads(found.json())
     _damage.report(scan._source.path, findings, scan._request.strict)
+    if scan._request.strict:
+        _damage.warn_of_early_end(findings)
     result = SqlResult(columns, rows, findings)
     vars(result)["_types"] = types  # not a field, because programs unpack those
     return result

@@ -115,7 +115,8 @@ Result<void> CheckedPages::load(Group& group, std::uint64_t number, std::size_t 
     }
   }
   next_in_order_ = number + count;
-  return got >= k_page_bytes ? Result<void>() : changed_while_read(file_, number * k_page_bytes);
+  // A writer shortens the file only after it has committed another world.
+  return got >= k_page_bytes ? Result<void>() : corrupt(number);
 }
 
 bool CheckedPages::matches(std::uint64_t number, base::ByteSpan bytes) const {
@@ -134,10 +135,10 @@ std::unexpected<Error> CheckedPages::corrupt(std::uint64_t number) const {
   if (governing->value_or(0) > epoch_) {
     return changed_while_read(file_, number * k_page_bytes);
   }
-  auto error =
-      fail(ErrorCode::damaged, word::page_check,
-           "page " + std::to_string(number) + " no longer matches its checksum; run `varve repair`",
-           file_.path());
+  auto error = fail(ErrorCode::damaged, word::page_check,
+                    "page " + std::to_string(number) +
+                        " is missing or no longer matches its checksum; run `varve repair`",
+                    file_.path());
   error.error().offset = number * k_page_bytes;
   error.error().length = k_page_bytes;
   error.error().unit = "page";

@@ -179,8 +179,8 @@ std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string
   }
   if (comparison.is_backup_torn()) {
     out.push_back({"backup_torn", model::Harm::none, model::Bound::exact, 1,
-                   "the backup ends in an unfinished write, which a job server or "
-                   "`varve salvage --replace` then removes"});
+                   "the backup ends in an unfinished write, which `varve repair` then removes; a "
+                   "job server removes a torn tail by itself"});
   }
   return out;
 }

@@ -168,7 +168,12 @@ class QueueLife final : public FaultyQueue {
     for (Printed verdict = varve({"verify", k_store});
          verdict.exit_code != 0 || (was_clean && !told); verdict = varve({"verify", k_store})) {
       if (told && told->count.contains("backup_torn") && verdict.exit_code == 1) {
-        break;  // the server must repair that
+        // The server must repair a torn tail, but not what looks like an unfinished creation.
+        if (verdict.says("missing_store_marker")) {
+          const Printed repaired = varve({"repair", k_store});
+          VARVE_RULE(repair_works, repaired.exit_code == 0, repaired.text());
+        }
+        break;
       }
       if (verdict.says("damaged_policies") &&
           disk.erase(std::string(k_store) + "/.varve-policies")) {

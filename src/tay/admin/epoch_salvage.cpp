@@ -3,10 +3,12 @@
 
 #include <algorithm>
 #include <map>
+#include <tuple>
 #include <utility>
 
 #include "base/text_coding.hpp"
 #include "base/words.hpp"
+#include "engine/salvage_context.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/tree_copy.hpp"
 #include "tay/admin/other_jobs.hpp"
@@ -109,7 +111,6 @@ Result<EpochSurvey> survey_epoch(io::FileSystem& files, const Snapshot& snapshot
                  join_other_jobs(files, snapshot, backup->second,
                                  {.threads = request.threads, .budgets = options.budgets},
                                  out.found, out.recovered));
-    VARVE_TRY(out.terms.add_from_backup(files, *snapshot.root, out.recovered));
     out.rebuild = true;
   } else if (out.rebuild) {
     VARVE_ASSIGN(out.recoverable,
@@ -118,8 +119,14 @@ Result<EpochSurvey> survey_epoch(io::FileSystem& files, const Snapshot& snapshot
   if (request.options.contains("hold") && !out.other) {
     std::swap(out.recovered, out.recoverable);
     add_backup_jobs(out.recovered, out.found);
-    VARVE_TRY(out.terms.add_from_backup(files, *snapshot.root, out.recovered));
     std::ranges::copy(out.recovered.replayed, std::back_inserter(out.applied));
+  }
+  if (!out.recovered.jobs.empty()) {
+    VARVE_TRY(out.terms.add_from_backup(files, *snapshot.root, out.recovered.from, out.found.jobs));
+  }
+  // Jobs also return with the bytes of a fill. A copy that cannot be read is passed over.
+  for (const std::string& copy : model::context_of(request).copies) {
+    std::ignore = out.terms.add_from_backup(files, *snapshot.root, copy, out.found.jobs);
   }
   std::ranges::sort(out.applied);
   return out;

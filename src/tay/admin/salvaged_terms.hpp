@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The locks and expiries of a salvaged Store v2. Their files are normally copied as they are. They
 // are written again if the first has lost entries, or if jobs return from a backup, since a
-// compaction may have dropped the entries of those.
+// compaction or a restore may have dropped the entries of those.
 #pragma once
 
 #include <map>
+#include <string>
 #include <utility>
 
-#include "tay/admin/salvage_from_backup.hpp"
 #include "tay/queue/terms_file.hpp"
 
 namespace varve::tay {
@@ -20,21 +20,18 @@ inline bool has_damaged_terms(io::Directory& root) {
 
 class SalvagedTerms {
  public:
-  // Takes the terms that only the backup has for the jobs that return from it.
+  // Takes the terms that only the backup has for one of `jobs`.
   Result<void> add_from_backup(io::FileSystem& files, io::Directory& store,
-                               const BackupJobs& recovered) {
-    if (recovered.jobs.empty()) {
-      return {};
-    }
-    VARVE_ASSIGN(const auto backup, files.open_directory(recovered.from));
-    TermsFile saved(*backup);
+                               const std::string& backup, const JobTable& jobs) {
+    VARVE_ASSIGN(const auto root, files.open_directory(backup));
+    TermsFile saved(*root);
     TermsFile own(store);
     VARVE_TRY(saved.load());
     VARVE_TRY(own.load());
-    for (const auto& [id, one] : recovered.jobs) {
-      if (const JobTerms* const terms = saved.find(one.job);
-          terms != nullptr && own.find(one.job) == nullptr) {
-        added_.emplace(std::pair(id, one.job.inserted_at), *terms);
+    for (const Job& job : jobs.jobs()) {
+      if (const JobTerms* const terms = saved.find(job);
+          terms != nullptr && own.find(job) == nullptr) {
+        added_.emplace(std::pair(job.id, job.inserted_at), *terms);
       }
     }
     return {};

@@ -28,7 +28,8 @@ class SalvagedTerms {
     TermsFile own(store);
     VARVE_TRY(saved.load());
     VARVE_TRY(own.load());
-    for (const Job& job : jobs.jobs()) {
+    for (std::size_t index = 0; index < jobs.size(); ++index) {
+      const Job& job = jobs.jobs()[index];
       if (const JobTerms* const terms = saved.find(job);
           terms != nullptr && own.find(job) == nullptr) {
         added_.emplace(std::pair(job.id, job.inserted_at), *terms);

@@ -131,7 +131,7 @@ class LineAppender final : public Appender {
   std::span<const WriteReport::Action> opening() const override { return actions_; }
   const char* last_warning() const override {
     if (first_with_return_ == taken_) {
-      return "the line ends with a carriage return, which is kept in this record and in later ones";
+      return "the line ends with a carriage return";
     }
     return sets_passphrase_ && taken_ == 1
                ? "the store had no record to test the passphrase on, and now opens only with this "

@@ -121,8 +121,8 @@ std::string risks_text(const Session& session, const RepairReport& plan) {
   }
   if (plan.needs.unproven && has_backup) {
     out += plan_line(session,
-                     "Nothing proves that the store still had these records. Refuse if it "
-                     "was restored, or truncated on purpose, after " +
+                     "Nothing proves that the store still had what the backup supplies. "
+                     "Refuse if it was restored, or truncated on purpose, after " +
                          backup_words(plan) + '.');
   }
   return out;

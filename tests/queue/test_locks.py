@@ -146,14 +146,26 @@ class Locks(Application):
         for store in "jobs", "salvaged", "restored":
             self.assertRegex(self.varve("job", "show", store, handle.id), r"expires .*\n.*user-7")
 
-    def test_a_repair_holds_the_jobs_if_both_files_of_terms_are_damaged(self):
-        first, second = (self.shop.bill.enqueue(n) for n in (1, 2))
+    def damage_the_first_terms_in_both_files(self):
         self.server.terminate()
         self.server.wait()
         for name in ".varve-terms", ".varve-terms.copy":
             with open(f"jobs/{name}", "r+b") as file:
                 file.seek(file.read().index(b"user-7"))  # the first job's entry
                 file.write(b"damage")
+
+    def test_a_repair_takes_lost_terms_from_a_backup(self):
+        first = self.shop.bill.enqueue(1)
+        self.varve("backup", self.store, "--into", "backups")
+        second = self.shop.bill.enqueue(2)
+        self.damage_the_first_terms_in_both_files()
+        self.start("sh", "-c", '"$VARVE" repair jobs --backups backups --yes >&2').wait()
+        self.serve()
+        self.assertEqual([one.info().lock for one in (first, second)], ["user-7"] * 2)
+
+    def test_a_repair_holds_the_jobs_if_both_files_of_terms_are_damaged(self):
+        first, second = (self.shop.bill.enqueue(n) for n in (1, 2))
+        self.damage_the_first_terms_in_both_files()
         self.start("sh", "-c", '"$VARVE" verify jobs >&2; "$VARVE" repair jobs --yes >&2').wait()
         printed = " ".join(self.log.read_text().split())
         self.assertIn("locks and expiries", printed)

@@ -155,9 +155,13 @@ void warn_of_loss_before(const RepairSubject& store, const StoreBackup& backup, 
     return;
   }
   const auto own = std::ranges::find(*series, name, &SeriesEntry::name);
+  // The list takes a failed call for a mark, so the watch must see the mark too.
+  const auto has_mark = [&](const SeriesEntry& entry) {
+    return store.files.identity_of(io::join(io::join(directory, entry.name), k_hold_name));
+  };
   const auto older = std::find_if(own, series->end(), [&](const SeriesEntry& entry) {
     return entry.number < own->number && entry.stem == own->stem && entry.origin == own->origin &&
-           entry.verified && has_unaccepted_loss(files, entry, place);
+           entry.verified && has_unaccepted_loss(files, entry, place) && has_mark(entry);
   });
   if (older == series->end()) {
     return;

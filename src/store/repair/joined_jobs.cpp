@@ -77,6 +77,9 @@ std::optional<std::string> command_to_join_jobs(const RepairSubject& store,
       !has_effect(restore, Effect::ended_jobs_vanish)) {
     return std::nullopt;
   }
+  if (!store.files.unreadable_files().empty()) {
+    return std::nullopt;  // the jobs that could not be read only seem to vanish
+  }
   // The store's watch has noted an error of the system, which stops the repair.
   if (const auto trial = try_joining(store, backup); !trial || !changes_jobs(*trial)) {
     return std::nullopt;

@@ -10,14 +10,17 @@ namespace {
 class StoredKeys final : public Overlap::Target {
  public:
   Result<void> take_judged(const jss::Event& event, bool is_new) override {
-    keys += is_new ? event.rkey : "";
+    if (is_new) {
+      keys += event.rkey.empty() ? std::to_string(event.witnessed_at / k_diff_hour_us)
+                                 : std::string(event.rkey);
+    }
     return {};
   }
   Result<void> keep_newer_records(const jss::Event&) override { return {}; }
   Result<void> abandon(const Resync&) override { return {}; }
   bool was_cut(std::uint64_t) const override { return false; }
 
-  std::string keys;
+  std::string keys;  // for a status, its hour
 };
 
 std::string stored_by_rewind(const std::string& recorded, const std::string& replayed) {
@@ -37,6 +40,16 @@ TEST(RecordOverlap, ALateRowDoesNotShowThatARewindBeganAfterADeletion) {
   // An earlier rewind has appended A after the deletion, although it is older.
   EXPECT_EQ(stored_by_rewind("ca1 e-4 cA2 cc7", "cA2 cb3 e-4 cd6 cc7"), "d");
   EXPECT_EQ(stored_by_rewind("ca1 e-4 cA5 cc7", "cA5 cb6 cc7"), "b");
+}
+
+TEST(RecordOverlap, ALateStatusIsFollowedByTheLaterOnesOfItsAccount) {
+  EXPECT_EQ(stored_by_rewind("ca1 o-5 o-6 cb7", "ca1 o-3 o-5 o-6 cb7"), "356");
+  EXPECT_EQ(stored_by_rewind("ca1 oA5", "ca1 o-3 oA5"), "3");
+  // An earlier rewind was interrupted after the late one, or has finished.
+  EXPECT_EQ(stored_by_rewind("ca1 o-5 o-3", "ca1 o-3 o-5"), "5");
+  EXPECT_EQ(stored_by_rewind("ca1 o-5 o-3 o-5", "ca1 o-3 o-5"), "");
+  // The host has read its relay again.
+  EXPECT_EQ(stored_by_rewind("ca1 o-3 o-5", "ca1 o-3 o-5 o-3 o-5"), "");
 }
 
 }  // namespace

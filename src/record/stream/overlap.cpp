@@ -17,6 +17,10 @@ constexpr unsigned k_time_witnesses = 2;
 // A step between two times counts for at most this part of a rewind.
 constexpr std::int64_t k_min_steps_per_rewind = 4;
 
+std::uint64_t marker_key(const jss::Event& event) {
+  return jss::combined_hash(account_hash(event), event.kind);
+}
+
 }  // namespace
 
 Overlap::Overlap(RecordedArchive& archive, AccountLedger& ledger, Target& target,
@@ -94,6 +98,7 @@ Result<AccountFacts> Overlap::facts_of(const jss::Event& event, const RowMark& m
       !is_past() && facts.replaced_seq > last_repeat_seq_ && facts.replaced_seq <= end_.seq;
   facts.follows_sync = facts.sync_seq != 0 && has_replayed_sync(event, facts.sync_rev);
   facts.follows_all_rows = !is_catching_up() && mark.time_us >= ledger_.latest().time_us;
+  facts.was_undone = was_undone(event, facts);
   if (facts.deletion_seq == 0) {
     return facts;
   }
@@ -209,6 +214,7 @@ Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark) {
       (is_new || facts.copy_seq == facts.deletion_seq)) {
     deletions_[account_hash(event)] = mark.time_us;
   }
+  note_marker(event, facts, is_new);
   VARVE_TRY(target_.take_judged(event, is_new));
   if (is_new && is_sync(event.kind)) {
     VARVE_ASSIGN(const Revision newest, ledger_.newest_of(event));
@@ -217,6 +223,30 @@ Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark) {
     }
   }
   return {};
+}
+
+// The times must agree with the replay's order, because a host may repeat an earlier event.
+bool Overlap::was_undone(const jss::Event& event, const AccountFacts& facts) const {
+  if (is_past() || jss::is_commit(event.kind) || facts.copy_seq == 0) {
+    return false;
+  }
+  const auto earlier = markers_.find(marker_key(event));
+  return earlier != markers_.end() && earlier->second.seq > facts.copy_seq &&
+         earlier->second.time_us < facts.copy_us;
+}
+
+void Overlap::note_marker(const jss::Event& event, const AccountFacts& facts, bool is_new) {
+  if (is_past() || jss::is_commit(event.kind) || is_sync(event.kind)) {
+    return;
+  }
+  MarkerRow row{facts.copy_seq, facts.copy_us};
+  if (facts.was_undone) {
+    row = {UINT64_MAX, INT64_MIN};  // all later ones must follow it, whatever their times
+  } else if (is_new) {
+    row = {end_.seq + 1, clamped_time(event.witnessed_at)};
+  }
+  MarkerRow& last = markers_[marker_key(event)];
+  last = row.seq > last.seq ? row : last;
 }
 
 // A host that reads its relay again mixes new events with repeats, so the new ones must last for a

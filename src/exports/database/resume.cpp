@@ -52,6 +52,10 @@ class Resumption {
     if (!continues || std::ranges::any_of(extent_.holes, took_row)) {
       return place_by_time(cursor, *read_us);
     }
+    VARVE_ASSIGN(const bool skips_rows, follows_unread_row(cursor, *read_us));
+    if (skips_rows) {
+      return place_by_time(cursor, *read_us);
+    }
     VARVE_ASSIGN(const bool is_doubtful, may_be_new_archive(cursor));
     if (is_doubtful) {
       VARVE_TRY(doubt_start(*read_us));
@@ -64,6 +68,16 @@ class Resumption {
     std::optional<model::Cursor> same;    // the cursor's own row
     std::optional<model::Cursor> unread;  // the first row that the database has not had
   };
+
+  // Rows that are recorded again can get lower seqs. If a compaction has then removed the one with
+  // the cursor's seq, only the time of the row before it shows that.
+  Result<bool> follows_unread_row(const model::Cursor& cursor, std::int64_t read_us) {
+    if (!cursor.fingerprint || !cursor.last || *cursor.last < extent_.first) {
+      return false;
+    }
+    VARVE_ASSIGN(const auto row, model::cursor_up_to(*cursor.last, extent_, format_, log_));
+    return row && row->last != cursor.last && row->time_us > read_us;
+  }
 
   // An archive without a row that the database has read cannot show that it is still the same one.
   // A new archive that was compacted at once looks as if that compaction had removed those rows.

@@ -22,7 +22,9 @@ bool has_lost_repair_of(std::span<const model::Gap> gaps, const jss::RecordNote&
   // These continue by themselves, and a crash can leave their note ahead of their rows.
   const bool may_be_unfinished =
       !stored.refetch.empty() || !stored.incomplete.empty() || !stored.listed.empty();
-  const auto is_lasting = [](const model::Gap& gap) { return gap.last || !gap.source.empty(); };
+  const auto is_lasting = [](const model::Gap& gap) {
+    return gap.last || !gap.source.empty() || gap.state == model::Gap::State::refetched;
+  };
   return stored.history_seq > last_seq && !may_be_unfinished &&
          std::ranges::any_of(gaps, is_lasting);
 }

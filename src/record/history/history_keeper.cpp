@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "jss/payload/identifiers.hpp"
+#include "jss/read/note_file.hpp"
+#include "jss/read/note_json.hpp"
 #include "record/accounts/account_history.hpp"
 #include "record/history/history_job.hpp"
 #include "record/recorder.hpp"
@@ -29,6 +31,17 @@ void set_refetch(jss::RecordNote& note, const std::string& name, const jss::Refe
   if (times != jss::RefetchTimes()) {
     note.refetch_times[name] = times;
   }
+}
+
+// A damaged note covers nothing, and so does the new one.
+Result<void> replace_damaged_scope(RecordedArchive& archive, const RecordOptions& options) {
+  VARVE_ASSIGN(const std::string text, archive.read_file(jss::k_scope_note_name));
+  if (text.empty() || !jss::is_damaged_note(text)) {
+    return {};
+  }
+  options.notify("warning: " + std::string(jss::k_scope_note_name) +
+                 " is damaged, so the feed begins a new one, and may fetch a history again");
+  return write_covered_scope(archive, {}, 0);
 }
 
 }  // namespace
@@ -120,6 +133,9 @@ Result<void> HistoryKeeper::load(const RemoteOptions& remote) {
   const HistoryScope everything = HistoryScope::of({});
   recorded_ = HistoryScope::of(filter_.terms());
   wanted_ = recorded_.listed(options_.listed_collections);
+  if (options_.orders != nullptr) {  // a feed's archive need not have a backup to put it back
+    VARVE_TRY(replace_damaged_scope(archive_, options_));
+  }
   VARVE_ASSIGN(const auto stored, read_covered_scope(archive_, counters_.last_seq));
   HistoryScope scope = covered_ = stored ? stored->scope : everything;
   covered_after_seq_ = stored ? stored->after_seq : 0;

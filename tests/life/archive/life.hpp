@@ -49,6 +49,8 @@ class ArchiveLife final : public ProductLife {
     ArchiveRow row;
     bool has_lost_gap = false;      // damage has hit the list that named it
     bool is_accounted_for = false;  // by an earlier repair
+    // A refetch had added it, and it was lost with the archive's end while more was to be fetched.
+    bool looks_unfinished = false;
 
     bool may_lack_gap() const { return has_lost_gap || is_accounted_for; }
     // A gap of the recorder has the server's seqs, so only its times can name a row.

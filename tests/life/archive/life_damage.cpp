@@ -92,6 +92,12 @@ void ArchiveLife::harm() {
   }
   if (!gone.empty() && now_.rows.upper_bound(gone.rbegin()->first) == now_.rows.end()) {
     nightly_.note_loss();  // the recorder may fetch the end again, under other seqs
+    const jss::RecordNote noted = record_note();
+    for (const std::uint64_t seq : touched) {
+      if (gone.contains(seq) && noted.is_unplaced(seq)) {
+        destroyed_.at(seq).looks_unfinished = !noted.refetch.empty() || !noted.incomplete.empty();
+      }
+    }
   }
   const bool took_start =
       done->kind == DamageKind::missing_file && is_segment &&

@@ -200,7 +200,8 @@ bool ArchiveLife::may_be_unlisted(std::uint64_t seq, const LostRow& lost) {
   if (now_.rows.empty() || seq < now_.rows.begin()->first || seq > now_.rows.rbegin()->first) {
     return excuse("first or last segment of an archive");
   }
-  return lost.has_lost_gap && excuse("lines lost from the list of gaps");
+  return (lost.has_lost_gap && excuse("lines lost from the list of gaps")) ||
+         (lost.looks_unfinished && meet_known_failure("lost refetch before a pending one"));
 }
 
 void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {

@@ -59,6 +59,9 @@ class FeedApplication {
       if (subject.contains(k_life_posts) && life_.one_in(2)) {
         must(sql_->run("delete from posts where uri = $1", {subject}));
         state_.deleted[subject] = value;
+        if (listed_gaps() != 0 && was_written_since(subject, value, state_.exact_us)) {
+          state_.deleted_in_gap.emplace(subject, value);
+        }
         life_.tell(subject);
       }
     }
@@ -114,13 +117,23 @@ class FeedApplication {
   bool resyncs_revive = true;  // the rows that it has deleted
   bool has_lost_recorders_note = false;
   std::set<std::pair<std::string, std::string>> lost_rows;  // of the archive: subject and value
+  std::set<std::string> lost_ends;  // the accounts whose sync or deletion is among those
 
  private:
   // What a backup has, besides the tables.
   struct State {
     TableValues deleted;  // by the application
+    // Those whose time the database may still have listed as missed.
+    std::set<std::pair<std::string, std::string>> deleted_in_gap;
     std::int64_t exact_us = 0;
   };
+
+  bool was_written_since(const std::string& subject, const std::string& value,
+                         std::int64_t time_us) const {
+    return std::ranges::any_of(truth_.versions.at(subject), [&](const Repositories::Version& one) {
+      return one.value == value && one.time_us >= time_us;
+    });
+  }
 
   void judge(const std::string& subject, const std::vector<Repositories::Version>& versions,
              const std::string& value) {
@@ -130,9 +143,14 @@ class FeedApplication {
       // A resync sends the record again, as a new event.
       const bool is_resent =
           resyncs_revive && std::ranges::count(versions, value, &Repositories::Version::value) > 1;
-      const bool is_replayed = has_lost_recorders_note && lost_rows.contains({subject, value});
+      const bool is_replayed =
+          has_lost_recorders_note && (lost_rows.contains({subject, value}) ||
+                                      lost_ends.contains(Repositories::did_of(subject)));
+      const bool is_fetched_again =
+          has_lost_recorders_note && state_.deleted_in_gap.contains({subject, value});
       VARVE_RULE(told_beforehand,
-                 is_resent || (is_replayed && life_.meet_known_failure("replayed loss")),
+                 is_resent || (is_replayed && life_.meet_known_failure("replayed loss")) ||
+                     (is_fetched_again && life_.meet_known_failure("repeated fetch")),
                  fmt::format("the application has deleted {}, but '{}' is back", subject, value));
     } else if (deleted != state_.deleted.end() && value.empty() &&
                has_value_from(versions, first, deleted->second)) {

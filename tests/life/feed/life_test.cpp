@@ -297,6 +297,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     for (const auto& [seq, row] : before) {
       if (!after.contains(seq)) {
         app_.lost_rows.emplace(row.subject, row.value);
+        app_.lost_ends.insert(row.ended_did);
       }
     }
     set_situation("damage", false);
@@ -526,6 +527,15 @@ TEST(FeedLife, KeepsTheTablesTrueWithPostgres) {
     plan.also = {"fetched row", "true tables"};
     run_lives(plan);
   }
+}
+
+TEST(FeedLife, ReplacesADamagedNoteOfItsScope) {
+  FeedLife life(1, "");
+  const std::string note = std::string(k_feed_archive) + "/varve-record-scope.json";
+  ASSERT_TRUE(life.damage(note, {DamageKind::overwritten_sector}));
+  ASSERT_TRUE(life.varve({"verify", k_feed_archive}).says("damaged-note"));
+  life.settle();
+  EXPECT_FALSE(life.varve({"verify", k_feed_archive}).says("damaged-note"));
 }
 
 constexpr std::uint64_t k_patient_naps = 400;

@@ -51,7 +51,7 @@ constexpr std::array k_account_cases = std::to_array<DecisionCase<AccountFacts, 
     // together with the rows that restate it.
     {[](const AccountFacts& f) { return states_records(f) && f.copy_seq < account_end(f); },
      Ruling::store},
-    // Readers take the last status or identity for the current one.
+    // Readers take the last status for the current one.
     {[](const AccountFacts& f) { return f.was_undone; }, Ruling::store},
     {[](const AccountFacts& f) { return f.copy_seq != 0; }, Ruling::repeat},
 });

@@ -43,7 +43,7 @@ struct AccountFacts {
   // Where revisions give no order, the place in the replay does.
   bool precedes_deletion = false;
   bool precedes_replacement = false;
-  bool was_undone = false;  // an earlier status or identity has a later row than this one's copy
+  bool was_undone = false;  // an earlier status has a later row than this one's copy
   // It also decides for a faulty repository whose revisions fall.
   bool follows_sync = false;
   bool follows_all_rows = false;

@@ -17,10 +17,6 @@ constexpr unsigned k_time_witnesses = 2;
 // A step between two times counts for at most this part of a rewind.
 constexpr std::int64_t k_min_steps_per_rewind = 4;
 
-std::uint64_t marker_key(const jss::Event& event) {
-  return jss::combined_hash(account_hash(event), event.kind);
-}
-
 }  // namespace
 
 Overlap::Overlap(RecordedArchive& archive, AccountLedger& ledger, Target& target,
@@ -214,7 +210,7 @@ Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark) {
       (is_new || facts.copy_seq == facts.deletion_seq)) {
     deletions_[account_hash(event)] = mark.time_us;
   }
-  note_marker(event, facts, is_new);
+  note_status(event, facts, is_new);
   VARVE_TRY(target_.take_judged(event, is_new));
   if (is_new && is_sync(event.kind)) {
     VARVE_ASSIGN(const Revision newest, ledger_.newest_of(event));
@@ -227,25 +223,25 @@ Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark) {
 
 // The times must agree with the replay's order, because a host may repeat an earlier event.
 bool Overlap::was_undone(const jss::Event& event, const AccountFacts& facts) const {
-  if (is_past() || jss::is_commit(event.kind) || facts.copy_seq == 0) {
+  if (is_past() || !is_kind(event.kind, jss::Kind::account) || facts.copy_seq == 0) {
     return false;
   }
-  const auto earlier = markers_.find(marker_key(event));
-  return earlier != markers_.end() && earlier->second.seq > facts.copy_seq &&
+  const auto earlier = statuses_.find(account_hash(event));
+  return earlier != statuses_.end() && earlier->second.seq > facts.copy_seq &&
          earlier->second.time_us < facts.copy_us;
 }
 
-void Overlap::note_marker(const jss::Event& event, const AccountFacts& facts, bool is_new) {
-  if (is_past() || jss::is_commit(event.kind) || is_sync(event.kind)) {
+void Overlap::note_status(const jss::Event& event, const AccountFacts& facts, bool is_new) {
+  if (is_past() || !is_kind(event.kind, jss::Kind::account)) {
     return;
   }
-  MarkerRow row{facts.copy_seq, facts.copy_us};
+  StatusRow row{facts.copy_seq, facts.copy_us};
   if (facts.was_undone) {
     row = {UINT64_MAX, INT64_MIN};  // all later ones must follow it, whatever their times
   } else if (is_new) {
     row = {end_.seq + 1, clamped_time(event.witnessed_at)};
   }
-  MarkerRow& last = markers_[marker_key(event)];
+  StatusRow& last = statuses_[account_hash(event)];
   last = row.seq > last.seq ? row : last;
 }
 

@@ -90,7 +90,7 @@ class Overlap {
   Result<void> abandon_resyncs();
   Result<void> merge(const jss::Event& event, const RowMark& mark);
   bool was_undone(const jss::Event& event, const AccountFacts& facts) const;
-  void note_marker(const jss::Event& event, const AccountFacts& facts, bool is_new);
+  void note_status(const jss::Event& event, const AccountFacts& facts, bool is_new);
   void watch_for_end(const RowMark& mark, bool is_new);
 
   RecordedArchive& archive_;
@@ -119,12 +119,12 @@ class Overlap {
   // By account: the last sync and the time of the last deletion in this replay.
   std::unordered_map<std::uint64_t, Revision> syncs_;
   std::unordered_map<std::uint64_t, std::int64_t> deletions_;
-  // By account and kind: the last row of the statuses or identities that this replay has had.
-  struct MarkerRow {
+  // By account: the last row of the statuses that this replay has had.
+  struct StatusRow {
     std::uint64_t seq = 0;
     std::int64_t time_us = 0;
   };
-  std::unordered_map<std::uint64_t, MarkerRow> markers_;
+  std::unordered_map<std::uint64_t, StatusRow> statuses_;
 
   std::int64_t latest_us_ = 0;                 // of the archive's rows
   std::optional<std::uint64_t> awaited_ = 0U;  // the content of that row, until it is repeated

@@ -229,10 +229,12 @@ Result<void> TermsFile::put(const Id& id, std::uint64_t inserted_at, const JobTe
   return {};
 }
 
-// The copy is not synced, which would double the cost. The next writer completes it.
+// Without the sync of the copy, a power failure would leave the newest entries in one file, whose
+// damage would then look like an unfinished write.
 Result<void> TermsFile::sync() {
   if (!is_synced_) {
     VARVE_TRY(file_->data_sync());
+    VARVE_TRY(copy_->data_sync());
     is_synced_ = true;
     extent_.durable = last_sequence_;
   }

@@ -2,8 +2,8 @@
 // The locks and expiries of jobs and schedules, for which the format has no room. They are in a
 // file in the store's root, which the original engine ignores; docs/spec/tay.md has its bytes.
 //
-// 1. An entry is appended to the file and to its second copy. The file is synced before the log
-//    gets the entry's job, so no job exists without its terms.
+// 1. An entry is appended to the file and to its second copy. Both are synced before the log gets
+//    the entry's job, so no job exists without its terms.
 // 2. A reader takes the intact entries of both, so damage to either loses nothing. Of the entries
 //    of one job, that with the highest sequence counts.
 // 3. Each entry names the sequences that were durable when it was written. One that both files lack

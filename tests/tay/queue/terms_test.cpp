@@ -87,6 +87,18 @@ TEST_F(TermsTest, NoJobOutlivesItsLockInAPowerFailure) {
   }
 }
 
+TEST_F(TermsTest, TheSecondCopyAloneHasEveryLockAfterAPowerFailure) {
+  for (std::uint64_t seed = 0; seed < 20; ++seed) {
+    add({"k"});
+    commit();
+    server.reset();
+    files.cut_power(seed);
+    ASSERT_TRUE(files.erase(path_of(k_terms_name)));
+    restart();
+    EXPECT_EQ(locked_jobs(), seed + 1);
+  }
+}
+
 TEST_F(TermsTest, DamageToOneFileLosesNothingAndToBothIsReported) {
   for (int i = 0; i < 3; ++i) {
     add({"k"});

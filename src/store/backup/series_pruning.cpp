@@ -14,6 +14,7 @@
 #include "engine/backup/shared_history.hpp"
 #include "engine/files/staging_directory.hpp"
 #include "engine/function_sink.hpp"
+#include "io/disk_reserve.hpp"
 #include "io/small_file.hpp"
 #include "model/cursor.hpp"
 #include "model/extra_columns.hpp"
@@ -73,10 +74,15 @@ class SeriesPruning {
     // Oldest first, so that after a crash each backup that is left still has its successor.
     for (std::size_t i = plan.size(); i-- > 0;) {
       if (plan[i] == BackupFate::remove && may_remove) {
-        if (!run_.request.dry_run) {
-          VARVE_TRY(remove(run_.earlier[i].name));
+        const std::string& name = run_.earlier[i].name;
+        const Result<void> removed = run_.request.dry_run ? Result<void>() : remove(name);
+        // The new backup may have filled the disk. An error would suggest that it was not made.
+        if (!removed && io::is_out_of_space(removed.error())) {
+          out.warnings.push_back("the disk is too full to remove " + name + "; delete it by hand");
+          break;
         }
-        out.removed.push_back(place_of(run_.earlier[i].name));
+        VARVE_TRY(removed);
+        out.removed.push_back(place_of(name));
       }
     }
     return out;

@@ -8,5 +8,5 @@ operator verify
 7 harm: zeroed sector in shop
 21 backup
 24 repair: salvaged; filled
-29 backup
+29 backup: backup verified
 finish

@@ -194,8 +194,10 @@ class RepairingOperator {
       return;
     }
     const RepairRun again = parsed(unchanging({"--json", "--dry-run"}));
+    // The first repair has named that older backup, and a fill that is not proven needs consent.
     const bool fills_more = done.printed.says("earlier_loss") && again.is_by("fill") &&
-                            again.claims_no_harm() && again.backup() < done.backup();
+                            (again.claims_no_harm() || again.takes_unproven()) &&
+                            again.backup() < done.backup();
     const bool offers_listed_gap = again.is_by("fill") && again.takes_unproven() &&
                                    again.backup() < done.backup() &&
                                    again.printed.says("varve gaps --accept");

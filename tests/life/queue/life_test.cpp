@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "tay/queue/policy_file.hpp"
+#include "tay/read/v2_root.hpp"
 #include "tests/life/life_plan.hpp"
 #include "tests/life/life_repair.hpp"
 #include "tests/life/queue/faults.hpp"
@@ -148,6 +149,12 @@ class QueueLife final : public FaultyQueue {
       judge_settings(*told);
       nightly_.note_doubt(told->text);
     }
+    // If both the marker and a segment's header have lost the id, a salvage must choose another.
+    // All earlier backups then look like those of another store, and are kept with a warning.
+    const base::Bytes earlier_marker = std::exchange(marker_, read_marker());
+    if (marker_ != earlier_marker && damages_.size() == 2) {
+      nightly_.note_apparent_loss("two mishaps");
+    }
     const std::set<std::string> cut_jobs = accept_cut();
     if (told) {
       judge(*told, cut_jobs);
@@ -160,6 +167,13 @@ class QueueLife final : public FaultyQueue {
     check_jobs();
     has_unseen_starts_ = false;
     commit();
+  }
+
+  // The file that has the store's id.
+  base::Bytes read_marker() {
+    return disk
+        .get(fmt::format("{}/{}", k_store, is_v2_ ? tay::k_store_v2_name : tay::k_store_name))
+        .value_or(base::Bytes());
   }
 
   // Does what `verify` says until it is content. A clean store is restored, as by mistake.
@@ -255,10 +269,18 @@ class QueueLife final : public FaultyQueue {
     const base::Bytes own = disk.get(path).value_or(base::Bytes());
     const base::Bytes copy =
         disk.get(backups().back() + path.substr(path.find("/jobs"))).value_or(base::Bytes());
-    return disk.identity_of(io::split_path(path).parent) &&
+    return disk.identity_of(io::split_path(path).parent) && !is_in_superseded_epoch(path) &&
            copy.size() >
                std::max<std::size_t>(own.size(), tay::k_header_bytes) + tay::k_footer_bytes &&
            std::equal(own.begin(), own.end(), copy.begin());
+  }
+
+  // A crash during a compaction can leave the old epoch, which is no longer part of the store.
+  bool is_in_superseded_epoch(const std::string& path) {
+    const auto bytes = disk.get(std::string(k_store) + "/CURRENT");
+    tay::Current current;
+    return bytes && !tay::decode_current(*bytes, current) &&
+           !path.contains(tay::epoch_path(current.epoch_id));
   }
 
   // Runs a repair, which a full disk or a crash may make the operator repeat. Returns the
@@ -497,6 +519,7 @@ class QueueLife final : public FaultyQueue {
     }
   }
 
+  base::Bytes marker_ = read_marker();
   bool has_lost_retention_ = false;  // with its manifest, as a repair has said
   bool has_salvaged_blindly_ =
       false;  // the last harmful repair had no backups, which may have more

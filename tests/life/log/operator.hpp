@@ -195,6 +195,7 @@ class LogOperator {
     }
     // Where `verify` names the repair, this operator does it by hand.
     if (verified.advised("repair", {k_log}) ||
+        (verified.says("early-end") && verified.advised("repair", {})) ||
         (verified.says("manifest-missing") && verified.says("rebuilds it"))) {
       const bool recovers = verified.exit_code == 1 && !verified.says("recovery-refused");
       ways.push_back({recovers ? "recover" : "salvage", k_log});

@@ -28,6 +28,20 @@ bool has_settled(const io::FileIdentity& directory) {
          directory.changed_ns < io::system_environment().now_ns() - step_ns;
 }
 
+// A closed segment that is cut before the log's first record may have lost only dropped records.
+// Without a record in a later segment, no seq can show that.
+Result<void> require_frames_up_to_start(const StoreMap& map, const std::string& path) {
+  VARVE_ASSIGN(const auto image, map.open_segment(map.start.place.segment));
+  VARVE_ASSIGN(const auto frames, frames_before(*image, map.start.place.offset));
+  if (!frames) {
+    return fail(ErrorCode::damaged, "early-end",
+                "a segment ends before the log's first record, so records may be missing; run "
+                "`varve repair`",
+                path);
+  }
+  return {};
+}
+
 }  // namespace
 
 PositionReader::PositionReader(io::FileSystem& files, std::string path,
@@ -192,6 +206,7 @@ Result<std::optional<Record>> PositionReader::investigate(Position position, boo
   if (place < map_.start.place) {
     return position_dropped(position, path_);
   }
+  bool starts_at_zeros = false;  // of a closed segment
   for (; place.segment < map_.segments.size(); place = {place.segment + 1, 0}) {
     position.offset = map_.geometry.global_offset(place.segment, place.offset);
     VARVE_ASSIGN(const auto image, map_.open_segment(place.segment));
@@ -203,6 +218,8 @@ Result<std::optional<Record>> PositionReader::investigate(Position position, boo
     const RunEnd at{unit.kind, place.offset, unit.header, unit.fault};
     if (unit.kind != UnitKind::marker && (place != map_.start.place || segment.is_final())) {
       VARVE_TRY(require_boundary(*image, position, place));
+    } else if (unit.kind == UnitKind::zero_header) {
+      starts_at_zeros = true;
     }
     VARVE_TRY(unit.kind == UnitKind::invalid ? require_torn(segment, at)
                                              : require_true_end(segment, at));
@@ -216,6 +233,7 @@ Result<std::optional<Record>> PositionReader::investigate(Position position, boo
         error.code = has_remapped ? ErrorCode::damaged : ErrorCode::torn;  // find() looks again
         return std::unexpected(std::move(error));
       }
+      VARVE_TRY(starts_at_zeros ? require_frames_up_to_start(map_, path_) : Result<void>());
     }
     if (!cross_segments || segment.is_final()) {
       return std::optional<Record>();

@@ -253,6 +253,14 @@ class LogOperator {
     }
     VARVE_RULE(repair_works, command, "no advice\n" + announced.text());
     life_.tell(fmt::format("{}", fmt::join(*command, " ")));
+    // The dry run without this option has not judged the consumer's place among those frames.
+    if (consumer_.is_used && std::ranges::count(*command, "--keep-frames-behind-end") != 0) {
+      Printed::Command dry_run = *command;
+      std::erase(dry_run, "--replace");
+      if (life_.varve(dry_run).says("repeats up to")) {
+        consumer_.allow_repeats();
+      }
+    }
     const Printed done = life_.varve(*command);
     VARVE_RULE(repair_works, done.exit_code <= 2 && done.says("replaced: "), done.text());
     take_salvaged(announced, done, is_covered,
@@ -301,6 +309,10 @@ class LogOperator {
     const bool renumbered = log_.first > old.end;
     if (renumbered || has_foreign || log_.end < old.end || announced.says("may have had some")) {
       now_.nightly.note_loss();
+    }
+    // Without a note of the durable end, a torn frame may be a cut that took later records.
+    if (announced.says("ends as after a crash")) {
+      now_.nightly.note_apparent_loss("cut end of a log");
     }
     if (renumbered) {
       life_.note_outcome("salvage with new numbers");

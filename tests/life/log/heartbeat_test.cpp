@@ -117,8 +117,8 @@ class HeartbeatLife final : public ProductLife {
     }
   }
 
-  // The log has been replaced by one with these records.
-  void become(Records records, const Printed& done) {
+  // The log has been replaced by one with these records. Returns what `info` says of it.
+  Json become(Records records, const Printed& done) {
     const std::set<std::string> kept = orders_in(records);
     for (const std::string& order : orders_in(records_)) {
       // One that was dropped had been consumed, even if a restore has brought it back.
@@ -136,7 +136,7 @@ class HeartbeatLife final : public ProductLife {
         std::ignore = disk.erase('/' + name);
       }
     }
-    const Json info = varve({"info", "--json", k_log}).json();
+    Json info = varve({"info", "--json", k_log}).json();
     for (const char* const name : k_consumers) {
       if (!json_at(info, std::string("detail.consumers.") + name).is_null()) {
         consumers_.insert(name);
@@ -145,6 +145,7 @@ class HeartbeatLife final : public ProductLife {
                    fmt::format("the consumer {} is gone\n{}", name, done.text()));
       }
     }
+    return info;
   }
 
   void restore() {
@@ -184,19 +185,36 @@ class HeartbeatLife final : public ProductLife {
     // A drop may be undone, but its records return under their own numbers.
     const bool has_all = std::ranges::includes(now, records_);
     VARVE_RULE(loss_is_told, has_all || !run.claims_no_harm(), run.printed.text());
-    if (!run.takes_unproven() && !run.is_by("restore")) {
-      for (const std::string& order : orders_in(now)) {
-        VARVE_RULE(one_meaning, orders_in(records_).contains(order) || dropped_.contains(order),
-                   order + " of another history has returned\n" + run.printed.text());
-      }
-    }
+    Records foreign = now;
+    std::erase_if(foreign, [&, own = orders_in(records_)](const auto& one) {
+      return one.second == k_marker || own.contains(one.second) || dropped_.contains(one.second);
+    });
+    VARVE_RULE(one_meaning, foreign.empty() || run.takes_unproven() || run.is_by("restore"),
+               fmt::format("{} of another history have returned\n{}", foreign, run.printed.text()));
     if (!run.claims_no_harm()) {
       nightly_.note_loss();
       forget_cursor();
     }
-    become(std::move(now), run.printed);
+    const Json info = become(std::move(now), run.printed);
+    if (run.is_by("fill")) {
+      check_places(info, foreign, run.printed);
+    }
     set_situation("damage", false);
     nightly_.end_damage();
+  }
+
+  // `foreign` are the orders of another history that an unproven fill has brought.
+  void check_places(const Json& info, const Records& foreign, const Printed& done) {
+    for (const std::string& name : consumers_) {
+      const std::uint64_t place =
+          number_at(info, "detail.consumers." + name + ".place").value_or(0);
+      for (const auto& [number, order] : foreign) {
+        if (number < place && taken_[name].insert(order).second) {
+          VARVE_RULE(told_beforehand, meet_known_failure("consumer past an unproven fill"),
+                     fmt::format("{} skips {}\n{}", name, order, done.text()));
+        }
+      }
+    }
   }
 
   // Readers.

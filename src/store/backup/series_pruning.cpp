@@ -14,7 +14,6 @@
 #include "engine/backup/shared_history.hpp"
 #include "engine/files/staging_directory.hpp"
 #include "engine/function_sink.hpp"
-#include "io/disk_reserve.hpp"
 #include "io/small_file.hpp"
 #include "model/cursor.hpp"
 #include "model/extra_columns.hpp"
@@ -75,13 +74,12 @@ class SeriesPruning {
     for (std::size_t i = plan.size(); i-- > 0;) {
       if (plan[i] == BackupFate::remove && may_remove) {
         const std::string& name = run_.earlier[i].name;
-        const Result<void> removed = run_.request.dry_run ? Result<void>() : remove(name);
-        // The new backup may have filled the disk. An error would suggest that it was not made.
-        if (!removed && io::is_out_of_space(removed.error())) {
-          out.warnings.push_back("the disk is too full to remove " + name + "; delete it by hand");
-          break;
+        // The new backup may have filled the disk.
+        if (auto removed = run_.request.dry_run ? Result<void>() : remove(name); !removed) {
+          removed.error().message.insert(
+              0, "the new backup is complete, but " + name + " could not be removed: ");
+          return std::unexpected(std::move(removed).error());
         }
-        VARVE_TRY(removed);
         out.removed.push_back(place_of(name));
       }
     }

@@ -264,7 +264,7 @@ class FaultyQueue : public WorkingQueue {
     const Printed done = nightly_.back_up(!may_fail() && !may_have_garbage_);
     tell("exit code " + std::to_string(done.exit_code));
     VARVE_RULE(model, done.exit_code == 0 || may_fail() || may_have_garbage_, done.text());
-    if (done.exit_code != 0) {
+    if (done.exit_code != 0 && !done.says("the new backup is complete")) {
       VARVE_RULE(copy_is_honest, backups() == before, done.text());
       return;
     }

@@ -236,6 +236,10 @@ Result<void> LogWriter::write_pending() {
   if (pending_.empty()) {
     return {};
   }
+  // Without a valid note, opening recognises the remains of only one unsynced write.
+  if (dirty_ && committed_end_ && std::exchange(is_new_note_, false)) {
+    VARVE_TRY(committed_end_->sync());
+  }
   const std::uint64_t end = base_ + pending_.size();
   VARVE_TRY(grow(end));
   VARVE_TRY(fill_ahead(end));
@@ -346,7 +350,8 @@ Result<void> LogWriter::begin_committed_end(Durability durability) {
   VARVE_TRY(
       io::take_after(*committed_end_, *directory_, segment_name(segment_), io::MadeFor::writing));
   VARVE_TRY(record_committed_end());
-  if (committed_end_ && durability == Durability::synced) {
+  is_new_note_ = durability != Durability::synced;
+  if (committed_end_ && !is_new_note_) {
     VARVE_TRY(committed_end_->sync());
   }
   return {};

@@ -148,6 +148,7 @@ class LogWriter {
   bool is_ahead_paused_ = false;
   bool dirty_ = false;        // written and not synced
   bool is_new_file_ = false;  // its length and owner are not synced either
+  bool is_new_note_ = false;  // committed_end has never been synced
   bool poisoned_ = false;
 };
 

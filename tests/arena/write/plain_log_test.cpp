@@ -52,6 +52,17 @@ TEST_F(PlainLog, SyncsUnsyncedAppendsOnlyWhenAskedOrClosed) {
   EXPECT_EQ(syncs([&] { return !(log = std::nullopt); }), 1U);
 }
 
+TEST_F(PlainLog, HasADurableNoteBeforeTwoUnsyncedAppendsFollowATruncation) {
+  varve::Log log = with_records({"a", "b"});
+  ASSERT_TRUE(log.truncate_from(1));
+  const auto syncs_of_append = [&] {
+    return calls_of(files_, k_sync_calls, [&] { return log.append_unsynced("c").has_value(); });
+  };
+  EXPECT_EQ(syncs_of_append(), 0U);
+  EXPECT_EQ(syncs_of_append(), 1U);
+  EXPECT_EQ(syncs_of_append(), 0U);
+}
+
 TEST_F(PlainLog, NeverShowsAnAppendWhoseSyncHasFailed) {
   varve::Log log = with_records({"a"});
   files_.set_fault(io::Fault{.calls = k_sync_calls});

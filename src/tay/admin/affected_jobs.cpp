@@ -37,6 +37,11 @@ std::uint64_t active_schedules(const Examination& found) {
       found.epoch.schedules(), [](const auto& one) { return one.second.cancelled_at == k_nil; }));
 }
 
+Consequence results_vanish(std::uint64_t count) {
+  return {"results_vanish", model::Harm::lost, model::Bound::exact, count,
+          model::count_of(count, "completed job") + " will have no result"};
+}
+
 void AffectedJobs::add(JobFate fate, const Id& id, JobState state, std::string_view worker) {
   switch (fate) {
     case JobFate::unchanged:

@@ -19,6 +19,9 @@ Json affected_job(const Id& id, JobState state, std::string_view worker);
 
 std::uint64_t active_schedules(const Examination& found);
 
+// So many completed jobs stay, but lose their results.
+Consequence results_vanish(std::uint64_t count);
+
 class AffectedJobs {
  public:
   // `state` and `worker` are as in affected_job().

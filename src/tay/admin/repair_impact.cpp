@@ -56,8 +56,7 @@ void tell_backup_jobs(const BackupJobs& backup, bool are_taken, AffectedJobs& af
         report, {"results_recovered", Harm::none, Bound::exact, results,
                  count_of(results, "lost result") + " will be taken from " + backup.from});
   } else if (results != 0) {
-    model::add_consequence(report, {"results_vanish", Harm::lost, Bound::exact, results,
-                                    count_of(results, "completed job") + " will have no result"});
+    model::add_consequence(report, results_vanish(results));
   }
 }
 

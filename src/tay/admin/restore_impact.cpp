@@ -128,13 +128,18 @@ class RestoreComparison {
 
   void find_newer_jobs() {
     const JobTable& newer = old_.found.jobs;
-    for (std::size_t i = 0; i < newer.size(); ++i) {
+    for (std::uint32_t i = 0; i < newer.size(); ++i) {
       const Job& job = newer.jobs()[i];
-      const Job* const earlier = saved_.found.jobs.find(job.id);
-      if (earlier == nullptr ||
-          (is_terminal(earlier->state) &&
-           (earlier->state != job.state || earlier->attempted_at != job.attempted_at))) {
+      const auto saved = saved_.found.jobs.index_of(job.id);
+      const Job* const earlier = saved ? &saved_.found.jobs.jobs()[*saved] : nullptr;
+      if (saved && !is_terminal(earlier->state)) {
+        continue;
+      }
+      if (!saved || earlier->state != job.state || earlier->attempted_at != job.attempted_at) {
         affected.add(JobFate::vanishes, job.id, job.state, newer.text(job.worker));
+      } else if (old_.found.epoch.result(i).length != 0 &&
+                 saved_.found.epoch.result(*saved).length == 0) {
+        ++lost_results;
       }
     }
   }
@@ -146,6 +151,7 @@ class RestoreComparison {
  public:
   Holds holds;  // the backup's, and those of the jobs that could run again
   AffectedJobs affected;
+  std::uint64_t lost_results = 0;  // of jobs that are otherwise the same in the backup
 };
 
 // Only if the store or both files are absent. One that cannot be opened may have any policy.
@@ -164,6 +170,9 @@ std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string
                                         const std::string& replaced, bool carries_over) {
   RestoreComparison comparison(files, backup, replaced);
   std::vector<Consequence> out = std::move(comparison.affected).consequences(carries_over);
+  if (comparison.lost_results != 0) {
+    out.push_back(results_vanish(comparison.lost_results));
+  }
   if (carries_over && comparison.loses_retention()) {
     out.push_back({"retention_lost", model::Harm::changed, model::Bound::exact, 1,
                    "the queue's retention cannot be carried over, so the backup's applies"});

@@ -75,6 +75,13 @@ void ArchiveLife::finish() {
   if (lost_start_us_) {
     archive.expect_stale_until(*lost_start_us_, "first or last segment of an archive");
   }
+  // A missing first segment looks like retention, so a later gap at the start stays open.
+  for (const model::Gap& gap : listed_gaps()) {
+    if (lost_start_us_ && gap.state == model::Gap::State::open && gap.until_us &&
+        !now_.rows.empty() && gap.last < now_.rows.begin()->first) {
+      archive.expect_stale_until(*gap.until_us, "two mishaps");
+    }
+  }
   archive.judge(live_records(), 0, true, true, done);
   note(database_.is_true() ? "true database" : "database with a gap");
 }

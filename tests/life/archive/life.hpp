@@ -152,6 +152,7 @@ class ArchiveLife final : public ProductLife {
   std::map<std::uint64_t, LostRow> destroyed_;
   std::map<std::uint64_t, LostRow> stranded_;  // intact, but readers cannot get them
   bool is_loss_visible_ = false;
+  std::string salvaged_after_;  // the newest backup when a salvage last lost rows
   // The time of the last event when the archive last lost its first rows.
   std::optional<std::int64_t> lost_start_us_;
   bool may_miss_start_ = false;  // damage has taken a whole segment, or hit the note of retention

@@ -243,12 +243,20 @@ void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {
     const bool is_mended =
         filled && bytes.size() >= active.size() &&
         base::as_text(*filled) == std::string(base::as_text(active)) + bytes.substr(active.size());
+    // An earlier salvage has shortened a later segment, so the copy looks like another history.
+    const auto report = disk.get(path_of("lost+found/salvage.json"));
+    const bool is_estranged =
+        salvaged_after_ == backups().back() && report &&
+        base::as_text(*report).contains(model::doubt_text(model::Proof::other_records));
     VARVE_RULE(repair_works,
                has_expired || is_rebuilt || is_mended ||
                    (filled && base::as_text(*filled) == bytes) ||
-                   (has_lost_gap_of_backup() && excuse("two mishaps")),
+                   ((has_lost_gap_of_backup() || is_estranged) && excuse("two mishaps")),
                "the backup had " + path + '\n' + json_at(done.json(), "detail.fill").text() + '\n' +
                    done.text());
+  }
+  if (!backups().empty() && done.says("\"records_lost\"")) {
+    salvaged_after_ = backups().back();
   }
 }
 

@@ -3,6 +3,7 @@
 // which a consumer could lose its place.
 #pragma once
 
+#include "arena/codec/manifest.hpp"
 #include "arena/log/consumer_file.hpp"
 #include "tests/life/log/writer.hpp"
 
@@ -34,8 +35,13 @@ class LogMishaps {
     const auto hit = [&] {
       return of_segment && life_.one_in(4) ? flip_in_header(file) : life_.damage(file, kinds);
     };
+    const auto intact = life_.disk.get(file);
     if (!now_.nightly.watch(file, hit)) {
       return;
+    }
+    if (intact && looks_newer(file) && life_.excuse("manifest of a later version")) {
+      must(life_.disk.rot(file, 0, *intact));  // no command touches such a log
+      life_.disk.settle();
     }
     ++log_.damages;
     consumer_.doubt_place();
@@ -157,6 +163,16 @@ class LogMishaps {
   }
 
  private:
+  bool looks_newer(const std::string& file) {
+    const auto bytes = life_.disk.get(file);
+    if (!bytes || !file.ends_with("/format.json")) {
+      return false;
+    }
+    const auto manifest = arena::parse_manifest(base::as_text(*bytes), std::nullopt);
+    return !manifest && manifest.error().code == ErrorCode::unsupported &&
+           life_.varve({"verify", k_log}).exit_code == 3;
+  }
+
   // Seqs and end markers are few bytes, and no checksum covers them.
   std::optional<Damage> flip_in_header(const std::string& file) {
     const std::vector<std::uint64_t> headers = headers_in(readable_bytes(life_.disk, file));

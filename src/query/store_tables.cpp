@@ -258,14 +258,13 @@ Result<std::unique_ptr<StoreTables>> StoreTables::open(StoreSource source) {
   }
   std::unique_ptr<StoreTables> tables(new StoreTables(std::move(source)));
   VARVE_ASSIGN(const auto view, tables->view());
-  const Schema* log = &view->schema(Face::log);
-  if (withholds_number && log->fields.back().name == model::k_number_column) {
-    tables->log_schema_.fields.assign(log->fields.begin(), log->fields.end() - 1);
-    log = &tables->log_schema_;
+  Schema& log = tables->log_schema_ = view->schema(Face::log);
+  if (withholds_number && log.fields.back().name == model::k_number_column) {
+    log.fields.pop_back();
   }
-  tables->shapes_.push_back(face_shape(*tables->source_.format, Face::log, *log));
-  tables->shapes_.push_back(
-      face_shape(*tables->source_.format, Face::state, view->schema(Face::state)));
+  const Schema& state = tables->state_schema_ = view->schema(Face::state);
+  tables->shapes_.push_back(face_shape(*tables->source_.format, Face::log, log));
+  tables->shapes_.push_back(face_shape(*tables->source_.format, Face::state, state));
   for (const Schema* schema : {&unit_schema(), &segment_schema(), &finding_schema()}) {
     TableShape shape{schema, {}, {}};
     for (const Field& field : schema->fields) {

@@ -177,7 +177,9 @@ class StoreTables {
 
   StoreSource source_;
   store::ViewPool views_;
-  Schema log_schema_;               // the view's, without a column on request that is withheld
+  // Copies, because a view may own its schemas, and is closed once a live store has changed.
+  Schema log_schema_;  // without a column on request that is withheld
+  Schema state_schema_;
   std::vector<TableShape> shapes_;  // by TableKind
   std::once_flag measured_;
   StoreSize size_;

@@ -20,6 +20,8 @@ fs::path extension() {
 RunResult shell(const std::string& script, const std::string& database = ":memory:") {
   RunOptions options;
   options.input = ".bail on\n.load " + extension().string() + "\n" + script;
+  // glibc then overwrites all memory that is freed.
+  options.environment = {{"GLIBC_TUNABLES", "glibc.malloc.perturb=85:glibc.malloc.tcache_count=0"}};
   return run_command({"sqlite3", "-batch", "-init", "/dev/null", database}, options);
 }
 
@@ -184,6 +186,24 @@ TEST_F(SqliteExtension, AStatementSeesWhatWasWrittenBeforeIt) {
       tool + "compact " + arena + " >/dev/null\n" + look + look);
   EXPECT_EQ(result.exit_code, 0) << result.err;
   EXPECT_EQ(result.out, "0\n1\n1\n1\n1\n1\n");
+}
+
+// A typed table's columns come from the version of the store that was opened first.
+TEST_F(SqliteExtension, ATypedTableOutlivesItsFirstVersion) {
+  const ScratchDirectory scratch;
+  const std::string jss = (scratch / "a.jss").string();
+  const std::string line = (scratch / "line").string();
+  ASSERT_EQ(run_tool({"init", "--format", "jss", jss}).exit_code, 0);
+  write_file(line,
+             R"({"kind":"create","did":"did:plc:a","collection":"app.bsky.feed.post","rkey":"k",)"
+             R"("rev":"r","record":{"text":"hello"}})"
+             "\n");
+  const std::string look = "select count(*), max(text) from p;\n";
+  const RunResult result = shell("create virtual table p using varve('" + jss + "', 'posts');\n" +
+                                 look + ".shell " VARVE_TEST_TOOL " append " + jss + " <" + line +
+                                 " >/dev/null\n" + look + look);
+  EXPECT_EQ(result.exit_code, 0) << result.err;
+  EXPECT_EQ(result.out, "0|\n1|hello\n1|hello\n");
 }
 
 // A host may leave a statement unfinished for long: the others see what was written all the same.

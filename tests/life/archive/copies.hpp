@@ -9,6 +9,7 @@
 
 #include "jss/payload/marker_body.hpp"
 #include "jss/read/scan_events.hpp"
+#include "model/cursor.hpp"
 #include "tests/life/archive/network.hpp"
 
 namespace varve::test {
@@ -63,6 +64,18 @@ inline ArchiveRows read_archive(io::FileSystem& files, const std::string& path,
   return rows;
 }
 
+// The last seq of each sealed segment.
+inline std::set<std::uint64_t> read_sealed_ends(io::FileSystem& files, const std::string& path) {
+  std::set<std::uint64_t> ends;
+  if (const auto view = jss::format().open(files, path, {.threads = 1, .options = {}})) {
+    const model::LogExtent extent = model::read_extent(**view).value_or(model::LogExtent());
+    for (const model::SegmentBounds& segment : extent.segments) {
+      ends.insert(segment.last);
+    }
+  }
+  return ends;
+}
+
 class KeptTable {
  public:
   // It has the subjects that start with "did:" if `part` is that, or else those that contain it.
@@ -104,8 +117,10 @@ class KeptTable {
   void pass(const ArchiveRows& rows, std::uint64_t after, std::uint64_t last) {
     if (last > after && last_row_.seq == after) {
       expect_unnoticed_restore(rows);
+      expect_reopened_segment(rows);
     }
     if (last != after) {
+      restores_ = truth_.restores;
       last_row_ = rows.contains(last) ? rows.at(last) : ArchiveRow();
     }
     for (auto row = rows.upper_bound(after); row != rows.end() && row->first <= last; ++row) {
@@ -213,6 +228,15 @@ class KeptTable {
     }
   }
 
+  // The reader had finished a sealed segment. A restore has made it active again, and it has left
+  // the archive with further rows.
+  void expect_reopened_segment(const ArchiveRows& rows) {
+    if (restores_ != truth_.restores && truth_.sealed_ends.contains(last_row_.seq) &&
+        !rows.empty() && rows.begin()->first > last_row_.seq + 1) {
+      expect_stale_until(rows.begin()->second.time_us - 1, "unnoticed restore");
+    }
+  }
+
   // The archive has lost the reader's version, and then its gap too. A refetch of an earlier time
   // cannot know that it appends an older version.
   void expect_stale_refetch(const ArchiveRow& row, const ArchiveRows& rows) {
@@ -253,6 +277,7 @@ class KeptTable {
   std::map<std::string, std::int64_t> limits_until_us_;  // see expect_stale_until()
   std::vector<ArchiveRow> passed_;
   ArchiveRow last_row_;
+  std::uint64_t restores_ = 0;            // before the reader passed that row
   std::vector<std::size_t> gaps_before_;  // by event
   std::size_t gaps_ = 0;
   std::int64_t settled_us_ = INT64_MAX;

@@ -77,9 +77,10 @@ void ArchiveLife::finish() {
   }
   // A missing first segment looks like retention, so a later gap at the start stays open.
   for (const model::Gap& gap : listed_gaps()) {
-    if (lost_start_us_ && gap.state == model::Gap::State::open && gap.until_us &&
-        !now_.rows.empty() && gap.last < now_.rows.begin()->first) {
-      archive.expect_stale_until(*gap.until_us, "two mishaps");
+    if (lost_start_us_ && gap.state == model::Gap::State::open && !now_.rows.empty() &&
+        gap.last < now_.rows.begin()->first) {
+      archive.expect_stale_until(gap.until_us.value_or(now_.rows.begin()->second.time_us),
+                                 "two mishaps");
     }
   }
   archive.judge(live_records(), 0, true, true, done);
@@ -112,6 +113,7 @@ void ArchiveLife::change(std::uint64_t count) {
 ArchiveRows ArchiveLife::reread() {
   ArchiveRows gone = std::exchange(now_.rows, read_archive(disk, k_life_archive));
   std::erase_if(gone, [&](const auto& row) { return now_.rows.contains(row.first); });
+  now_.truth.sealed_ends.merge(read_sealed_ends(disk, k_life_archive));
   for (const auto& [seq, row] : now_.rows) {
     now_.truth.time_of_seq[seq] = row.time_us;
     const auto is_stated = [&](const Repositories::Version& version) {

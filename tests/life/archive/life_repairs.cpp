@@ -48,6 +48,7 @@ void ArchiveLife::restore() {
 }
 
 void ArchiveLife::after_restore() {
+  ++now_.truth.restores;
   destroyed_.clear();
   nightly_.note_loss();
   end_damage();
@@ -248,12 +249,17 @@ void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {
     const bool is_estranged =
         salvaged_after_ == backups().back() && report &&
         base::as_text(*report).contains(model::doubt_text(model::Proof::other_records));
-    VARVE_RULE(repair_works,
-               has_expired || is_rebuilt || is_mended ||
-                   (filled && base::as_text(*filled) == bytes) ||
-                   ((has_lost_gap_of_backup() || is_estranged) && excuse("two mishaps")),
-               "the backup had " + path + '\n' + json_at(done.json(), "detail.fill").text() + '\n' +
-                   done.text());
+    // The copy has earlier damage to those zeros too, so the fill does not trust it.
+    const std::string_view header = std::string_view(bytes).substr(0, active.size());
+    const bool has_odd_header =
+        path.ends_with(".jss") && header.size() == active.size() &&
+        std::ranges::count(header, '\0') + 1 == std::ranges::count(active, std::byte{0});
+    VARVE_RULE(
+        repair_works,
+        has_expired || is_rebuilt || is_mended || (filled && base::as_text(*filled) == bytes) ||
+            ((has_lost_gap_of_backup() || is_estranged || has_odd_header) && excuse("two mishaps")),
+        "the backup had " + path + '\n' + json_at(done.json(), "detail.fill").text() + '\n' +
+            done.text());
   }
   if (!backups().empty() && done.says("\"records_lost\"")) {
     salvaged_after_ = backups().back();

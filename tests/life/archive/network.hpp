@@ -139,6 +139,8 @@ class Repositories {
   // By DID, the time of the last event when the recorder called the account incomplete.
   std::map<std::string, std::int64_t> incomplete_until_us;
   std::map<std::uint64_t, std::int64_t> time_of_seq;  // of the latest row that has had it
+  std::set<std::uint64_t> sealed_ends;                // the seqs that have ended a sealed segment
+  std::uint64_t restores = 0;
   std::int64_t unlisted_until_us = 0;  // the list of gaps may have lost lines up to this time
   std::set<std::int64_t> unlisted_us;  // the times of the events that those lines may have named
 

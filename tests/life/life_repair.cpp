@@ -201,10 +201,17 @@ class RepairingOperator {
     const bool offers_listed_gap = again.is_by("fill") && again.takes_unproven() &&
                                    again.backup() < done.backup() &&
                                    again.printed.says("varve gaps --accept");
-    VARVE_RULE(trouble_ends,
-               again.end == RepairRun::End::healthy ||
-                   ((fills_more || offers_listed_gap) && life_.excuse("two mishaps")),
-               done.printed.text() + '\n' + again.printed.text());
+    // A log gets its manifest only from a copy with which it shares a record, as it does by now.
+    const bool fills_manifest =
+        again.is_by("fill") && again.claims_no_harm() && done.is_by("fill") &&
+        again.backup() == done.backup() &&
+        life_.disk.identity_of(text_at(again.report, "backups_used.0") + "/format.json") &&
+        !life_.disk.identity_of(call_.store + "/format.json");
+    VARVE_RULE(
+        trouble_ends,
+        again.end == RepairRun::End::healthy ||
+            ((fills_more || offers_listed_gap || fills_manifest) && life_.excuse("two mishaps")),
+        done.printed.text() + '\n' + again.printed.text());
   }
 
   ProductLife& life_;

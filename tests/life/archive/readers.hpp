@@ -350,7 +350,11 @@ class LifeDataset : RestartingReader {
     gaps_ += summary->gaps.size() > std::exchange(listed_, summary->gaps.size()) || seq_ == 0
                  ? summary->gaps.size()
                  : 0;
-    gaps_ += summary->state.has_gaps ? 1U : 0U;
+    // A dataset notes a gap without numbers only once, however many lines the list has lost.
+    const bool has_unbounded_gap =
+        done.says("gaps is not understood") &&
+        std::ranges::any_of(summary->gaps, [](const auto& gap) { return !gap.first && !gap.last; });
+    gaps_ += summary->state.has_gaps || has_unbounded_gap ? 1U : 0U;
     life_.note("judged dataset");
     judge(values(), last, done.exit_code == 0, done);
   }

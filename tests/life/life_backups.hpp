@@ -54,6 +54,8 @@ class LifeBackups {
   void note_rewrite();
   // The operator has finished. It is a loss if a damaged side file is not as it was.
   void end_damage();
+  // The damaged side file said nothing that still matters, so no backup owes a copy of it.
+  void note_outdated(const std::string& name) { spoiled_.erase(name); }
 
   // Every file of the store must be in its format's table of entries, and a side file needs a role.
   void check_names() const;

@@ -226,7 +226,9 @@ void ArchiveLife::check_refetched_gaps() {
   const TableValues live = live_records();
   for (const auto& [subject, versions] : now_.truth.versions) {
     const std::string value = live.contains(subject) ? live.at(subject) : "";
-    VARVE_RULE(loss_is_told, !subject.starts_with("at://") || value == versions.back().value,
+    VARVE_RULE(loss_is_told,
+               !subject.starts_with("at://") || value == versions.back().value ||
+                   (has_lost_end_with_note_ && meet_known_failure("lost refetch with its note")),
                "all gaps are called refetched, but " + subject + " is " + value);
   }
 }

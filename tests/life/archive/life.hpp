@@ -157,6 +157,7 @@ class ArchiveLife final : public ProductLife {
   std::optional<std::int64_t> lost_start_us_;
   bool may_miss_start_ = false;  // damage has taken a whole segment, or hit the note of retention
   bool has_lost_note_ = false;
+  bool has_lost_end_with_note_ = false;
   bool needs_key_ = false;
   unsigned backups_made_ = 0;
 };

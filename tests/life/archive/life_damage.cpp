@@ -78,6 +78,16 @@ void ArchiveLife::harm() {
       const auto names_it = [&lost](const model::Gap& gap) { return lost.is_within(gap); };
       lost.has_lost_gap = lost.has_lost_gap || std::ranges::any_of(listed, names_it);
     }
+    // After a lost end, a server's own events can arrive in a gap that stays listed.
+    const auto has_its_events = [this](const model::Gap& gap) {
+      return !gap.source.empty() && gap.first && gap.last && now_.rows.contains(*gap.first) &&
+             now_.rows.contains(*gap.last) && now_.rows.at(*gap.first).time_us > gap.since_us &&
+             now_.rows.at(*gap.last).time_us < gap.until_us;
+    };
+    if (done->kind == DamageKind::emptied_file && !listed.empty() &&
+        std::ranges::all_of(listed, has_its_events)) {
+      nightly_.note_outdated(k_gap_list);
+    }
   }
   has_lost_note_ = has_lost_note_ || path.ends_with("record.json");
   may_miss_start_ = may_miss_start_ || path.ends_with("retention.json") ||

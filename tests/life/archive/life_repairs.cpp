@@ -25,6 +25,10 @@ void ArchiveLife::end_damage() {
     }
     lost.is_accounted_for = true;
   }
+  has_lost_end_with_note_ =
+      has_lost_end_with_note_ ||
+      (damaged_.contains(path_of("varve-record.json")) && !destroyed_.empty() &&
+       now_.rows.upper_bound(destroyed_.rbegin()->first) == now_.rows.end());
   nightly_.end_damage();
   needs_key_ = needs_key_ || !record_note().refetch.empty();  // the note may be a backup's
   damaged_.clear();

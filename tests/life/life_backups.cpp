@@ -9,6 +9,7 @@
 #include "base/bytes.hpp"
 #include "model/descriptor.hpp"
 #include "model/entries.hpp"
+#include "tests/support.hpp"
 #include "varve/store.hpp"
 
 namespace varve::test {
@@ -168,6 +169,11 @@ bool LifeBackups::is_intact_in(const std::string& backup, const std::string& par
 
 std::set<std::string> LifeBackups::lost_parts() const {
   std::set<std::string> parts = warned_of(store_);
+  const auto is_lasting_gap = [this](const std::string& line) {
+    return line.contains(R"("source":"http)") &&
+           std::ranges::none_of(outdated_gaps_,
+                                [&line](const auto& id) { return line.contains(id); });
+  };
   for (const std::string& backup : verified()) {
     for (const std::string& name : life_.disk.paths(store_in(backup))) {
       if (!is_irreplaceable(name) || matches_any(k_transient_files, name)) {
@@ -177,7 +183,8 @@ std::set<std::string> LifeBackups::lost_parts() const {
       // A recorder empties the list of gaps when it has fetched a lost end again.
       const bool may_be_empty =
           name == "varve-gaps.jsonl" &&
-          !content_of(store_in(backup) + '/' + name).value_or("").contains(R"("source":"http)");
+          std::ranges::none_of(lines_of(content_of(store_in(backup) + '/' + name).value_or("")),
+                               is_lasting_gap);
       const bool is_emptied =
           own && own->size_bytes == 0 && spoiled_.contains(name) && !may_be_empty;
       if (!own || is_emptied) {

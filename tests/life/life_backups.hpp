@@ -54,8 +54,8 @@ class LifeBackups {
   void note_rewrite();
   // The operator has finished. It is a loss if a damaged side file is not as it was.
   void end_damage();
-  // The damaged side file said nothing that still matters, so no backup owes a copy of it.
-  void note_outdated(const std::string& name) { spoiled_.erase(name); }
+  // The archive has the events of this gap after all, so no backup needs to be kept for its line.
+  void note_outdated_gap(const std::string& id) { outdated_gaps_.insert(id); }
 
   // Every file of the store must be in its format's table of entries, and a side file needs a role.
   void check_names() const;
@@ -81,6 +81,7 @@ class LifeBackups {
   // that damage has ever made of it.
   std::map<std::string, std::optional<std::string>> undamaged_;
   std::map<std::string, std::set<std::string>> spoiled_;
+  std::set<std::string> outdated_gaps_;
 };
 
 }  // namespace varve::test

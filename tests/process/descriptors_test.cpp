@@ -40,6 +40,10 @@ class DescriptorShortage {
   std::vector<int> taken_;
 };
 
+// For the tests that meet a class for the first time during the shortage.
+constexpr const char* k_sanitizer_needs_descriptors =
+    "UBSan opens a pipe to check an object's class, and reports a fault if it cannot";
+
 std::string incompressible_mebibyte() {
   std::string out(std::size_t{1} << 20, '\0');
   std::ranges::generate(
@@ -53,6 +57,9 @@ TEST_P(FewDescriptors, StopNoWriter) {
   const WriterKind& kind = GetParam();
   if (kind.has_thread) {
     GTEST_SKIP() << "its client would take the descriptor that its listener needs to answer";
+  }
+  if (address_sanitized() && kind.name == "jss_Writer") {
+    GTEST_SKIP() << k_sanitizer_needs_descriptors;
   }
   for (std::size_t left = 0; left < 12; ++left) {
     SCOPED_TRACE(left);
@@ -84,6 +91,9 @@ INSTANTIATE_TEST_SUITE_P(All, FewDescriptors, ::testing::ValuesIn(writer_kinds()
                          [](const auto& tested) { return tested.param.name; });
 
 TEST(FewDescriptorsAtANewSegment, RefuseALogsWholeBatch) {
+  if (address_sanitized()) {
+    GTEST_SKIP() << k_sanitizer_needs_descriptors;
+  }
   const ScratchDirectory scratch;
   const std::string record = incompressible_mebibyte();
   const std::vector<std::string_view> batch(5, record);
@@ -143,6 +153,9 @@ TEST(FewDescriptorsAtANewSegment, LetTheRowsOfAnArchiveWait) {
 }
 
 TEST(FewDescriptorsAtANewSegment, RefuseOnlyTheJobThatNeedsIt) {
+  if (address_sanitized()) {
+    GTEST_SKIP() << k_sanitizer_needs_descriptors;
+  }
   const ScratchDirectory scratch;
   tay::JobStoreOptions options;
   options.rotation_bytes = 17 << 20;

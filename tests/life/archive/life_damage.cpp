@@ -84,9 +84,10 @@ void ArchiveLife::harm() {
              now_.rows.contains(*gap.last) && now_.rows.at(*gap.first).time_us > gap.since_us &&
              now_.rows.at(*gap.last).time_us < gap.until_us;
     };
-    if (done->kind == DamageKind::emptied_file && !listed.empty() &&
-        std::ranges::all_of(listed, has_its_events)) {
-      nightly_.note_outdated(k_gap_list);
+    for (const model::Gap& gap : listed) {
+      if (has_its_events(gap)) {
+        nightly_.note_outdated_gap(gap.id());
+      }
     }
   }
   has_lost_note_ = has_lost_note_ || path.ends_with("record.json");

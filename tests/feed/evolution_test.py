@@ -354,6 +354,18 @@ class Sqlite(AnyDatabase, Evolving):
 
 
 class Postgres(OnPostgres, AnyDatabase, Evolving):
+    def test_a_retired_column_is_named_although_the_load_does_not_finish(self):
+        self.lexicon(PLAY, {"gone": TEXT})
+        self.feed()
+        self.lexicon(PLAY, {"title": TEXT})
+        self.db.run("""create function refuse() returns trigger language plpgsql as
+                       'begin raise exception ''not now''; end';
+                       create trigger refuse before delete on varve_place
+                       execute function refuse()""")
+        said = self.feed(code=74)
+        self.assertIn("title", self.columns("play"))
+        self.assertIn("no longer has the field of play.gone", said)
+
     def test_views_keep_their_grants_and_their_dependents(self):
         self.move_namespace()
         self.feed()

@@ -75,12 +75,16 @@ Result<InvalidTallies> count_loaded_invalid(DatabaseSession& session,
   return tallies;
 }
 
-void report_app_tables(DatabaseRun& run, const InvalidTallies& invalid) {
+void report_app_columns(DatabaseRun& run) {
   for (const std::string& note : run.notes) {
     if (is_unsaid(run, note)) {
       run.observer.say(note);
     }
   }
+}
+
+void report_app_tables(DatabaseRun& run, const InvalidTallies& invalid) {
+  report_app_columns(run);
   for (const auto& [table, tally] : invalid) {
     run.counters.invalid += tally.invalid;
     if (tally.invalid != 0) {

@@ -18,6 +18,9 @@ Result<InvalidTallies> count_loaded_invalid(DatabaseSession& session,
                                             std::span<const TablePlan> plans,
                                             std::span<const TableNeed> needs);
 
+// Call it once the new columns are committed, because no later run can tell what they replaced.
+void report_app_columns(DatabaseRun& run);
+
 // Call it after the commit. It repeats nothing that an earlier connection has said of the names.
 void report_app_tables(DatabaseRun& run, const InvalidTallies& invalid);
 

@@ -103,6 +103,7 @@ class DatabaseSetUp final : private FindingSink {
     }
     if (loads && place_ && !lacks_accounts_ && database_.dialect().changes_lock_readers) {
       VARVE_TRY(database_.run("commit"));
+      report_app_columns(run_);
       VARVE_TRY(database_.begin());
     }
     VARVE_TRY(session_.writer.begin());

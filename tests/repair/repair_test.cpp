@@ -202,6 +202,25 @@ TEST(RepairCall, AsksOnceAndChangesNothingWithoutConsent) {
   EXPECT_EQ(questions, 2);
 }
 
+TEST(RepairCall, AsksFirstIfOnlyABackupShowsALoss) {
+  FillStore queue("tay2");
+  queue.append_segment(6);
+  queue.append(1);
+  const std::string last = queue.segment(SIZE_MAX);
+  const std::size_t cut = queue.content(last).size();
+  queue.append(2);
+  queue.back_up();
+  done(queue.disk.set_size(last, cut));
+  queue.append(2);
+  queue.overwrite(queue.segment(0), 512, "damaged");  // the backup can fill this part
+  RepairRequest request = consenting_request(queue.disk, queue.environment);
+  request.consent = {};
+  const RepairReport plan = done(repair(FillStore::k_path, request));
+  EXPECT_EQ(plan.outcome, RepairOutcome::needs_consent);
+  EXPECT_EQ(std::ranges::count(plan.consequences, "backup_has_more", &Consequence::code), 1);
+  EXPECT_EQ(plan.harm(), Consequence::Harm::lost);
+}
+
 TEST(RepairCall, DoesNotReopenALossThatWasAcceptedAndBackedUp) {
   for (const char* const kind : {"jss", "tay2"}) {
     SCOPED_TRACE(kind);

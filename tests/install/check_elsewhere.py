@@ -23,19 +23,23 @@ with tempfile.TemporaryDirectory() as scratch:
     elsewhere = pathlib.Path(scratch) / "another" / "place"
     for part in ("include", "src", "bindings"):
         shutil.copytree(source / part, elsewhere / part)
-    chosen = compiled[::every]
-    for entry in chosen:
+    # Precompiled headers come first. They hold addresses, so only their users are compared.
+    headers = [entry for entry in compiled if not entry["output"].endswith(".o")]
+    chosen = [entry for entry in compiled if entry not in headers][::every]
+    for entry in headers + chosen:
         there = elsewhere / build.relative_to(source)
         (there / entry["output"]).parent.mkdir(parents=True, exist_ok=True)
-        read = build / entry["file"]
-        if read.is_relative_to(build):  # a batch, which names its sources by whole paths
-            text = read.read_text(encoding="utf-8").replace(str(source), str(elsewhere))
-            (there / read.relative_to(build)).write_text(text, encoding="utf-8")
+        unit = build / entry["file"]
+        for read in (unit, unit.with_suffix("")) if entry in headers else (unit,):
+            if read.is_relative_to(build):  # generated, and names its sources by whole paths
+                text = read.read_text(encoding="utf-8").replace(str(source), str(elsewhere))
+                (there / read.relative_to(build)).parent.mkdir(parents=True, exist_ok=True)
+                (there / read.relative_to(build)).write_text(text, encoding="utf-8")
         command = entry["command"].replace(str(source), str(elsewhere))
         subprocess.run(command, shell=True, cwd=there, check=True,
                        env=os.environ | {"CCACHE_DISABLE": "1"})
         made, kept = there / entry["output"], build / entry["output"]
-        if made.read_bytes() != kept.read_bytes():
+        if entry in chosen and made.read_bytes() != kept.read_bytes():
             differ.append(entry["output"])
 print(f"compiled elsewhere: {len(chosen)} of {len(compiled)} objects, {len(differ)} differ",
       *differ)

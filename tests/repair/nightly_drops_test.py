@@ -27,6 +27,17 @@ class LazyDrops(Routine):
         varve.repair("wal", "b", yes=True, accept_unproven=True)
         self.assertEqual(self.numbers("cat", "wal"), [52, 53, 54])
 
+    def test_the_count_of_lost_records_omits_the_dropped_ones(self):
+        for first, offset, length, lost in ((3, 0, 10200, 7), (3, 1016, 4000, 2),
+                                            (3, 3500, 2000, 3), (53, 1016, 3000, 1)):
+            name = f"zeroed-{first}-{offset}"
+            self.zeroed(name, first, offset, length)
+            plan = json.loads(self.varve("repair", name, "--json", code=2).splitlines()[-1])
+            self.assertEqual([(one["bound"], int(one["count"])) for one in plan["consequences"]
+                              if one["code"] == "records_lost"], [("exact", lost)])
+            varve.repair(name, yes=True)
+            self.assertEqual(len(self.numbers("cat", name)), 55 - first - lost)
+
     def test_a_repair_offers_the_backups_note_of_a_drop(self):
         self.log.drop_before_number(3)
         self.night()

@@ -91,6 +91,7 @@ class SalvageWalk : public ScratchHandler {
   // log.
   Result<void> run(const StoreMap& map, const WalkOptions& walk, const SalvageRequest& request) {
     keep_behind_end_ = request.options.contains("keep-frames-behind-end");
+    dropped_ahead_ = map.start.ordinal;
     for (std::size_t position = 0; position < map.segments.size(); ++position) {
       VARVE_ASSIGN(auto image, open_for_walk(map, position));
       at_ = 0;
@@ -144,11 +145,13 @@ class SalvageWalk : public ScratchHandler {
       places_.pass_frame({context_->file().number, frames[i].offset}, frames[i].header,
                          !bad && !is_dropped(at_));
       if (is_dropped(at_)) {
+        pass_records(1);
         range.fate = Fate::rebuilt;
         range.reason = "dropped";
         report_.add(std::move(range));
         continue;
       }
+      dropped_ahead_ = 0;
       if (bad) {
         range.unit = "frame";
         range.fate = Fate::set_aside;
@@ -178,8 +181,9 @@ class SalvageWalk : public ScratchHandler {
         damage.kind == Damage::Kind::committed || damage.kind == Damage::Kind::earlier;
     VARVE_ASSIGN(const Loss loss, judge_of(context).at_damage(damage));
     places_.pass_loss(loss);
+    const std::uint64_t live_records = pass_loss(loss);
     if (!committed || !is_dropped(damage.resume.value_or(UINT64_MAX))) {
-      lost_frame_ = loss.records;
+      lost_frame_ = live_records;
       report_.unknown_records += loss.exact ? 0 : 1;
       account_for(loss);
     }
@@ -250,7 +254,7 @@ class SalvageWalk : public ScratchHandler {
     }
     rebuild(file_end, "zeros");
     VARVE_ASSIGN(const Loss loss, judge_of(context).at_end(end));
-    report_.lost.records += loss.records;  // no range has their bytes
+    report_.lost.records += pass_loss(loss);  // no range has their bytes
     account_for(loss);
     // The judge does not count the frames after the end of the last segment.
     places_.pass_loss(context.is_final() && behind && behind->frame ? k_some_records : loss);
@@ -273,6 +277,22 @@ class SalvageWalk : public ScratchHandler {
   // Whether the bytes before `end` hold only records that were dropped lazily.
   bool is_dropped(std::uint64_t end) const {
     return LogPlace{context_->file().number, end} <= context_->map.start.place;
+  }
+
+  // Passes so many records, and returns how many of them had not been dropped.
+  std::uint64_t pass_records(std::uint64_t count) {
+    const std::uint64_t dropped = std::min(count, dropped_ahead_);
+    dropped_ahead_ -= dropped;
+    return count - dropped;
+  }
+
+  // The same for a loss. After one of unknown size, no lost record passes for a dropped one.
+  std::uint64_t pass_loss(const Loss& loss) {
+    const std::uint64_t live = pass_records(loss.records);
+    if (!loss.exact) {
+      dropped_ahead_ = 0;
+    }
+    return live;
   }
 
   void account_for(const Loss& loss) { numbers.lost = numbers.lost || loss.burns_numbers; }
@@ -350,6 +370,7 @@ class SalvageWalk : public ScratchHandler {
   std::uint64_t index_ = 0;  // of the next frame in the segment
   std::string reason_;
   std::uint64_t lost_frame_ = 0;
+  std::uint64_t dropped_ahead_ = 0;  // lazily dropped records that the walk has yet to pass
   bool keep_behind_end_ = false;
   bool continues_ = false;  // at `at_`, although the log has ended
 };

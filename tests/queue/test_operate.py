@@ -43,8 +43,10 @@ class Operate(Served):
         worker = Peer(self, 9, ["w"])
         self.assertEqual([worker.receive()["queue"] for _ in range(4)],
                          ["high", "default", "default", "low"])
-        self.job("resume", "paused")
+        self.assertRegex(self.job("resume", "paused"), r"paused +no +- +- +9")
         self.assertEqual(worker.receive()["queue"], "paused")
+        self.job("pause", "default")
+        self.assertIn("not paused", self.job("resume", "default"))
 
     def test_a_run_counts_against_the_concurrency_after_its_timeout(self):
         self.job("policy", "default", "--concurrency", "1")

@@ -112,8 +112,11 @@ Result<int> handle_policy(Session& session, const Target& target,
       table.add(policy_row(policy));
     }
   }
+  const char* const without_policy = operands.front() == "resume"
+                                         ? "the queue is not paused, and has no limits\n"
+                                         : "no policy: jobs start without limits\n";
   session.out().print(session.json()  ? lines
-                      : lines.empty() ? "no policy: jobs start without limits\n"
+                      : lines.empty() ? without_policy
                                       : table.text(session.width()));
   return k_done;
 }

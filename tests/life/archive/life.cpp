@@ -206,6 +206,7 @@ void ArchiveLife::record(const std::string& refetch) {
   now_.is_current = done && !during("damage");
   set_situation("a restored archive", during("a restored archive") && !done);
   if (now_.is_current) {
+    has_lost_end_with_note_ = has_lost_end_with_note_ && refetch != "all";
     check_refetched_gaps();
   }
 }

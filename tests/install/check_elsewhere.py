@@ -3,7 +3,7 @@
 """Compiles some of a build's sources again, in a copy of the tree elsewhere and without a compiler
 cache: each object must have the same bytes, whatever directory a package is built in.
 
-    check_elsewhere.py SOURCE BUILD [EVERY]     every 32nd object"""
+    check_elsewhere.py SOURCE BUILD [EVERY]     every 12th object"""
 import json
 import os
 import pathlib
@@ -13,7 +13,7 @@ import sys
 import tempfile
 
 source, build = (pathlib.Path(word).resolve() for word in sys.argv[1:3])
-every = int(sys.argv[3]) if len(sys.argv) > 3 else 32
+every = int(sys.argv[3]) if len(sys.argv) > 3 else 12
 commands = json.loads(subprocess.run(["ninja", "-C", str(build), "-t", "compdb"], check=True,
                                      capture_output=True, text=True).stdout)
 compiled = [entry for entry in commands if " -c " in entry["command"] and

@@ -29,7 +29,7 @@ endfunction()
 file(CONFIGURE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/precompiled.cpp" CONTENT "int main() {}\n")
 varve_test_executable(test_precompiled "${CMAKE_CURRENT_BINARY_DIR}/precompiled.cpp")
 target_precompile_headers(test_precompiled PRIVATE ${varve_standard_headers} <fstream> <random>
-  <fmt/format.h> <simdjson.h> <gmock/gmock.h> <gtest/gtest.h>)
+  ${varve_fmt_header} <simdjson.h> <gmock/gmock.h> <gtest/gtest.h>)
 if(VARVE_TEST_COMPILER)
   varve_compile_by_clang(test_precompiled)
   # clang would take the outdated precompiled header for the first `-include`, and warns of a second.

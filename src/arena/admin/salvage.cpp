@@ -181,7 +181,7 @@ class SalvageWalk : public ScratchHandler {
         damage.kind == Damage::Kind::committed || damage.kind == Damage::Kind::earlier;
     VARVE_ASSIGN(const Loss loss, judge_of(context).at_damage(damage));
     places_.pass_loss(loss);
-    const std::uint64_t live_records = pass_loss(loss);
+    const std::uint64_t live_records = pass_lost_records(loss);
     if (!committed || !is_dropped(damage.resume.value_or(UINT64_MAX))) {
       lost_frame_ = live_records;
       report_.unknown_records += loss.exact ? 0 : 1;
@@ -254,7 +254,7 @@ class SalvageWalk : public ScratchHandler {
     }
     rebuild(file_end, "zeros");
     VARVE_ASSIGN(const Loss loss, judge_of(context).at_end(end));
-    report_.lost.records += pass_loss(loss);  // no range has their bytes
+    report_.lost.records += pass_lost_records(loss);  // no range has their bytes
     account_for(loss);
     // The judge does not count the frames after the end of the last segment.
     places_.pass_loss(context.is_final() && behind && behind->frame ? k_some_records : loss);
@@ -287,7 +287,7 @@ class SalvageWalk : public ScratchHandler {
   }
 
   // The same for a loss. After one of unknown size, no lost record passes for a dropped one.
-  std::uint64_t pass_loss(const Loss& loss) {
+  std::uint64_t pass_lost_records(const Loss& loss) {
     const std::uint64_t live = pass_records(loss.records);
     if (!loss.exact) {
       dropped_ahead_ = 0;

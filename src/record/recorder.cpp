@@ -243,11 +243,8 @@ Flow<bool> Recorder::has_older_events(const std::optional<RowMark>& first) {
   if (attempt_.outdated) {
     return false;
   }
-  auto probed = host().subscriber.first_event(k_min_time_cursor, k_anchor_wait_us);
-  if (!probed && probed.error().reason == model::k_gap_reason) {
-    return true;
-  }
-  VARVE_ASSIGN(const auto oldest, std::move(probed));
+  VARVE_ASSIGN(const auto oldest,
+               host().subscriber.first_event(k_min_time_cursor, k_anchor_wait_us));
   return !oldest || !first || oldest->content != first->content;
 }
 

@@ -302,8 +302,8 @@ Flow<> Recorder::check_stream(const std::optional<RowMark>& first) {
 
 // Whether the stream could have replayed the events after the position.
 Flow<> Recorder::check_reach(const std::optional<RowMark>& first) {
-  auto probed = host().subscriber.first_event(k_min_time_cursor,
-                                              first ? in_us(options_.silence) : k_anchor_wait_us);
+  const std::int64_t wait_us = first ? in_us(options_.silence) : k_anchor_wait_us;
+  auto probed = host().subscriber.first_event(k_min_time_cursor, wait_us, Subscriber::AtGap::fail);
   if (!probed && probed.error().reason == model::k_gap_reason) {
     return {};  // a server that reports its gaps would have reported one after the position
   }

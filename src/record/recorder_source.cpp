@@ -31,11 +31,7 @@ Flow<std::optional<RowMark>> Recorder::row_of_host(SourceArchive* source, std::u
     VARVE_ASSIGN(const auto row, source->row_near(seq));
     return row;
   }
-  auto probed = host().subscriber.first_event(seq, k_anchor_wait_us);
-  if (!probed && probed.error().reason == model::k_gap_reason) {
-    return std::nullopt;
-  }
-  VARVE_ASSIGN(const auto row, std::move(probed));
+  VARVE_ASSIGN(const auto row, host().subscriber.first_event(seq, k_anchor_wait_us));
   return row;
 }
 

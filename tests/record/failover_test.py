@@ -307,6 +307,27 @@ class Restores(Recording):
         lines = varve("cat", self.copy).stdout.splitlines()
         self.assertEqual([json.loads(line)["seq"] for line in lines], [1, 2, 5, 6])
 
+    def test_a_gap_of_another_source_does_not_delay_its_refusal(self) -> None:
+        self.begin(others(60))
+        self.build(others(30, 11), [post(n) | {"seq": n - 33} for n in range(40, 50)])
+        (self.source / "varve-gaps.jsonl").write_text('{"first":5,"last":6}\n')
+        url = self.restart()
+        self.assertIn("different or rebuilt", varve("record", url, self.copy, code=73).stderr)
+        self.follow(url, post(49), "--switch-source", "--allow-gap", "--timeout", "1s")
+
+    def test_a_refetch_that_has_waited_at_the_servers_gap_is_incomplete(self) -> None:
+        self.begin([post(n) for n in range(10, 80, 10)])
+        self.build([post(10), post(20)])
+        write(self.source, [post(30), post(60) | {"seq": 6}, post(70)])
+        (self.source / "varve-gaps.jsonl").write_text('{"first":4,"last":5}\n')
+        recorder = self.start("record", self.restart(), self.copy, "--refetch", "all")
+        recorder.wait_for("history cannot be fetched: the server's stream has a gap")
+        varve("seal", self.source)
+        recorder.wait_for("fetched the history")
+        self.assertEqual(recorder.stop(), 0)
+        self.assertIn("added 0 records and deleted 0", recorder.output())
+        self.assertIn("lacks some of its earlier events", recorder.output())
+
     def test_a_loss_at_the_start_is_named_once_and_only_for_its_time(self) -> None:
         self.build([post(10) | {"seq": 5}], [post(20)])
         (self.source / "varve-gaps.jsonl").write_text('{"first":1,"last":4}\n')

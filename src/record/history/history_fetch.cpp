@@ -59,9 +59,11 @@ Result<void> HistoryFetch::find_tip(std::uint64_t sealed_seq) {
       until_us = world_.steady_us() + in_us(options_.silence);
     }
     tip_.seq = 0;
-    VARVE_TRY(server_.sample(from, k_anchor_wait_us, [&](const jss::Event& event) {
+    const auto note_more = [&](const jss::Event& event) {
       return note(event) && (event.seq == from || world_.steady_us() < until_us);
-    }));
+    };
+    // The event before a gap must not pass for the last one.
+    VARVE_TRY(server_.sample(from, k_anchor_wait_us, note_more, Subscriber::AtGap::fail));
     // An archive that has lost its note may know a seq that the server has not reached.
     if (tip_.seq == 0 && sealed_seq != 0 && from > sealed_seq &&
         !std::exchange(has_gone_back, true)) {
@@ -136,7 +138,8 @@ Flow<> HistoryFetch::read_stream(std::uint64_t last_seq) {
     return taken && read_seq_ < last_seq_;
   };
   VARVE_ASSIGN(const bool has_ended,
-               server_.visit(*stream, k_replay_timeouts * in_us(options_.silence), take_next));
+               server_.visit(*stream, k_replay_timeouts * in_us(options_.silence), take_next,
+                             Subscriber::AtGap::fail));
   VARVE_TRY(taken);
   return has_ended ? Flow<>() : fault("the server's replay has stalled");
 }
@@ -203,13 +206,14 @@ Result<void> HistoryFetch::read_span(Source& source) {
     read_seq_ = std::max(read_seq_ + 1, first_seq) - 1;
     last_seq_ = next_seq ? std::min(tip_.seq, std::max(*next_seq, read_seq_ + 1) - 1) : tip_.seq;
     is_in_span_ = false;
-    for (const model::Gap& hole : source ? source->extent().holes : std::vector<model::Gap>()) {
-      if (hole.overlaps(read_seq_ + 1, *last_seq_)) {
+  }
+  if (source) {
+    // At each attempt, because the listing shows a gap only once its segment is sealed.
+    for (const model::Gap& hole : source->extent().holes) {
+      if (hole.overlaps(read_seq_ + 1, last_seq_.value_or(0))) {
         log_.lacks_before(hole.until_us.value_or(std::min(end_us(), tip_.time_us)));
       }
     }
-  }
-  if (source) {
     VARVE_TRY(read_sealed(*source, last_seq_.value_or(0)));
   }
   const Flow<> streamed = read_stream(last_seq_.value_or(0));

@@ -29,7 +29,7 @@ struct FetchedLog {
 
   // The server lacks rows before this time.
   void lacks_before(std::int64_t time_us) {
-    is_complete = false;
+    is_complete = has_download = false;
     complete_since_us = std::max(complete_since_us, time_us);
   }
 };

@@ -212,11 +212,7 @@ Result<LogStart> ServerLog::find_start(std::int64_t since_us, const LogStart& ea
   if (sealed_ != nullptr) {
     start = {sealed_->first_seq(), clamped_time(sealed_->first_time_us())};
   } else {
-    auto probed = stream_.first_event(k_min_time_cursor, k_anchor_wait_us);
-    if (!probed && probed.error().reason == model::k_gap_reason) {
-      return start;
-    }
-    VARVE_ASSIGN(const auto oldest, std::move(probed));
+    VARVE_ASSIGN(const auto oldest, stream_.first_event(k_min_time_cursor, k_anchor_wait_us));
     if (!oldest || oldest->seq == 0) {
       return start;
     }

@@ -192,17 +192,18 @@ Turn Subscriber::read(MessageStream& stream, const std::function<Flow<>(StreamCh
 }
 
 Result<std::optional<RowMark>> Subscriber::first_event(std::optional<std::uint64_t> cursor,
-                                                       std::int64_t wait_us) const {
+                                                       std::int64_t wait_us, AtGap at_gap) const {
   std::optional<RowMark> mark;
-  VARVE_TRY(sample(cursor, wait_us, [&](const jss::Event& event) {
+  const auto take_one = [&](const jss::Event& event) {
     mark = RowMark::of(event);
     return false;
-  }));
+  };
+  VARVE_TRY(sample(cursor, wait_us, take_one, at_gap));
   return mark;
 }
 
 Result<bool> Subscriber::sample(std::optional<std::uint64_t> cursor, std::int64_t wait_us,
-                                const Visitor& visitor) const {
+                                const Visitor& visitor, AtGap at_gap) const {
   const auto stream =
       world_.connect(address_.server, address_.request({}, cursor, 0, options_.silence), remote_);
   if (!stream) {
@@ -211,11 +212,11 @@ Result<bool> Subscriber::sample(std::optional<std::uint64_t> cursor, std::int64_
     }
     return std::unexpected(stream.error().error);
   }
-  return visit(**stream, wait_us, visitor);
+  return visit(**stream, wait_us, visitor, at_gap);
 }
 
-Result<bool> Subscriber::visit(MessageStream& stream, std::int64_t wait_us,
-                               const Visitor& visitor) const {
+Result<bool> Subscriber::visit(MessageStream& stream, std::int64_t wait_us, const Visitor& visitor,
+                               AtGap at_gap) const {
   std::int64_t active_us = world_.steady_us();
   Turn end = read(stream, [&](StreamChunk& chunk) -> Flow<> {
     const jss::BlockColumns columns = chunk.rows.columns();
@@ -235,7 +236,10 @@ Result<bool> Subscriber::visit(MessageStream& stream, std::int64_t wait_us,
     if (std::ranges::any_of(chunk.others, [](const StreamChunk::Other& other) {
           return other.name == k_cursor_too_old;
         })) {
-      return fail(ErrorCode::io, model::k_gap_reason, "the server's stream begins with a gap");
+      if (at_gap == AtGap::stop) {
+        return turn(Cause::too_old);
+      }
+      return fail(ErrorCode::io, model::k_gap_reason, "the server's stream has a gap");
     }
     return world_.steady_us() - active_us >= wait_us ? turn(Cause::stalled) : Flow<>();
   });

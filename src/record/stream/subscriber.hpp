@@ -55,18 +55,25 @@ class Subscriber {
   // one several times per second while nothing arrives, until it or the stream fails.
   Turn read(MessageStream& stream, const std::function<Flow<>(StreamChunk&)>& consume,
             const Patience& patience = {}) const;
+
+  // `varve serve` ends a stream where its archive has a gap, and would do so at every retry.
+  enum class AtGap : std::uint8_t {
+    stop,  // as at a silence
+    fail,  // with model::k_gap_reason
+  };
   // The first event that the server sends for the cursor without filters; nullopt if the cursor is
   // too old, or none arrives within `wait_us`.
   Result<std::optional<RowMark>> first_event(std::optional<std::uint64_t> cursor,
-                                             std::int64_t wait_us) const;
-
+                                             std::int64_t wait_us,
+                                             AtGap at_gap = AtGap::stop) const;
   // Visits the events that it sends for the cursor without filters, as visit() does. A cursor that
   // is too old has none.
   using Visitor = std::function<bool(const jss::Event&)>;
   Result<bool> sample(std::optional<std::uint64_t> cursor, std::int64_t wait_us,
-                      const Visitor& visitor) const;
+                      const Visitor& visitor, AtGap at_gap = AtGap::stop) const;
   // True once `visitor` returns false; false once no event has come for `wait_us`.
-  Result<bool> visit(MessageStream& stream, std::int64_t wait_us, const Visitor& visitor) const;
+  Result<bool> visit(MessageStream& stream, std::int64_t wait_us, const Visitor& visitor,
+                     AtGap at_gap) const;
 
  private:
   Result<void> fetch_dictionary();

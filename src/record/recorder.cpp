@@ -123,7 +123,8 @@ Flow<> Recorder::take_step(RecordStep step, const Turn& last) {
             return {};  // the host may have lost only rows that are recorded
           }
           return host_fault(
-              "the next events are too old for the stream, and not yet in a sealed segment");
+              "the next events are too old for the stream or follow a gap, and the server has not "
+              "sealed them yet");
         }
       }
       return backfill();
@@ -204,8 +205,10 @@ Flow<> Recorder::rewind() {
   VARVE_TRY(
       obey(RewindFacts{.is_same_log = !attempt_.is_other_log, .ends_in_download = in_download}));
   // The source's own address may have been rebuilt too, and no seq was compared.
-  if (!in_download && (position_.has_rows() || awaits_first_live_row())) {
-    attempt_.place = Place{quiet ? quiet_us : last_us};
+  // The time is 0 if damage hides every row. Their repair lists a gap of its own.
+  const std::int64_t place_us = quiet ? quiet_us : last_us;
+  if (!in_download && (position_.has_rows() ? place_us != 0 : awaits_first_live_row())) {
+    attempt_.place = Place{place_us};
   }
   attempt_.plans.clear();
   if (quiet && quiet_us - last_us > k_single_rewind_factor * margin_us) {
@@ -250,6 +253,7 @@ Flow<bool> Recorder::has_older_events(const std::optional<RowMark>& first) {
 
 Flow<> Recorder::widen() {
   position_.give_up_overlap();
+  attempt_.too_old_at.reset();  // the next rewind may begin in the same gap of the host
   const Overlap& failed = *position_.overlap();
   if (failed.is_resuming()) {
     attempt_.tried_archive = false;

@@ -129,6 +129,8 @@ class Recorder {
     bool is_listed = false;        // the host records it as a loss
     const char* remedy = nullptr;  // that loses nothing
     bool is_unwitnessed = false;   // the host was set up later
+    // Its own start, if a rewind has met it. That may be before the last row.
+    std::optional<std::int64_t> since_us = {};
   };
 
   Result<void> check_invariants() const;
@@ -176,6 +178,8 @@ class Recorder {
   Flow<> copy_run(SourceArchive& source, std::uint64_t last_seq);
   Flow<> bridge(const Error& archive_error);
   Flow<> check_stream(const std::optional<RowMark>& first);
+  // `next_seq`: where the host's log ends. Cause::too_old if the cursor lies in one of its gaps.
+  Flow<> check_time_cursor(std::uint64_t next_seq);
   Flow<> check_reach(const std::optional<RowMark>& first);
   Flow<model::History> identify(SourceArchive* source, const std::optional<RowMark>& first);
   Flow<model::Witness> compare_last(SourceArchive* source, const std::optional<RowMark>& last);

@@ -89,11 +89,13 @@ Flow<> Recorder::backfill() {
       continue;
     }
     const model::Gap& gap = next.how.gap;
+    const auto since_us = gap.since_us ? gap.since_us : gap.until_us;
     VARVE_TRY(cross(
         {.cause = gap.recorded ? "the source has lost them" : "the source lacks their segments",
          .next_seq = *gap.last + 1,
          .next_us = gap.until_us,
-         .is_listed = gap.recorded}));
+         .is_listed = gap.recorded,
+         .since_us = position_.overlap() != nullptr ? since_us : std::nullopt}));
     attempt_.skips_gap = false;
   }
   VARVE_TRY(position_.end_backfill());
@@ -126,7 +128,10 @@ Flow<> Recorder::find_start(SourceArchive& source) {
   if (time) {
     VARVE_ASSIGN(const auto first, source.seq_at(*time));
     if (first) {
-      position_.advance_to(std::max<std::uint64_t>(*first, 1) - 1);
+      // If a rewind finds a recorded event after a gap, that gap has cost it nothing.
+      const bool seeks = overlap != nullptr && overlap->is_seeking();
+      const std::uint64_t from = seeks ? *first : source.start_with_gap(*first, *time);
+      position_.advance_to(std::max<std::uint64_t>(from, 1) - 1);
     }
   }
   attempt_.skips_gap = attempt_.skips_gap && !position_.seq();
@@ -300,6 +305,37 @@ Flow<> Recorder::check_stream(const std::optional<RowMark>& first) {
   return accept(history);
 }
 
+// `varve serve` answers a time within a gap with the next event, and names the gap only for a seq.
+Flow<> Recorder::check_time_cursor(std::uint64_t next_seq) {
+  const Overlap* const overlap = position_.overlap();
+  const std::optional<std::int64_t> time = position_.seq() ? std::nullopt : position_.time();
+  if (!time || next_seq <= 1 || attempt_.skips_gap ||
+      (overlap != nullptr && overlap->is_seeking())) {
+    return {};
+  }
+  const Subscriber& stream = host().subscriber;
+  // An idle server would let the next probe wait.
+  VARVE_ASSIGN(const auto last, stream.first_event(next_seq - 1, k_anchor_wait_us));
+  if (!last || last->time_us <= *time) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto first, stream.first_event(time_cursor(*time), k_anchor_wait_us));
+  if (!first || first->seq <= 1 || first->time_us <= *time) {
+    return {};
+  }
+  const auto before = stream.first_event(first->seq - 1, k_anchor_wait_us, Subscriber::AtGap::fail);
+  if (before) {
+    return {};
+  }
+  if (before.error().reason != model::k_gap_reason) {
+    return std::unexpected(before.error());
+  }
+  // A gap before all events is left to check_reach().
+  VARVE_ASSIGN(const auto oldest, stream.first_event(k_min_time_cursor, k_anchor_wait_us));
+  return oldest && oldest->seq < first->seq ? host_fault(before.error().message, Cause::too_old)
+                                            : Flow<>();
+}
+
 // Whether the stream could have replayed the events after the position.
 Flow<> Recorder::check_reach(const std::optional<RowMark>& first) {
   const std::int64_t wait_us = first ? in_us(options_.silence) : k_anchor_wait_us;
@@ -401,9 +437,17 @@ Flow<> Recorder::cross(const Hole& hole) {
 model::Gap Recorder::gap_of(const Hole& hole) const {
   model::Gap gap{.until_us = hole.next_us, .cause = hole.cause, .source = host().name};
   gap.since_us = position_.has_rows() ? std::optional(position_.complete_us()) : position_.time();
+  if (hole.since_us && hole.next_us < gap.since_us) {
+    gap.since_us = hole.since_us;
+  }
   if (position_.seq() && position_.overlap() == nullptr) {
-    gap.first = position_.row_seq(*position_.seq() + 1);
-    gap.last = hole.next_seq ? std::optional(position_.row_seq(*hole.next_seq - 1)) : std::nullopt;
+    // A history may have taken the first seqs. A gap that included them would hide their loss.
+    const std::uint64_t first =
+        std::max(position_.row_seq(*position_.seq() + 1), counters_.last_seq + 1);
+    gap.first = first;
+    if (hole.next_seq) {
+      gap.last = std::max(position_.row_seq(*hole.next_seq - 1), first);
+    }
   }
   return gap;
 }

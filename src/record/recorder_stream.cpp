@@ -52,6 +52,9 @@ Flow<> Recorder::stream() {
   if (messages->server_time_us) {
     archive_.saw_server_time(connection_.opened_at_us);
   }
+  if (messages->next_seq) {
+    VARVE_TRY(check_time_cursor(*messages->next_seq));
+  }
   if (options_.catch_up && messages->next_seq) {
     connection_.stated_end = StatedEnd{*messages->next_seq};
   }
@@ -228,9 +231,7 @@ Flow<> Recorder::take_notice(const StreamChunk::Other& other) {
     case Kind::error:
       // The server's archive shows how far a hole reaches.
       return host_fault("the server ended the stream: " + other.name + ": " + other.text,
-                        other.name == k_cursor_too_old || other.text.contains(model::k_hole_reason)
-                            ? Cause::too_old
-                            : Cause::lost);
+                        tells_of_gap(other) ? Cause::too_old : Cause::lost);
     case Kind::broken:
       ++host().broken_messages;
       return host_fault("a compressed message could not be decompressed");

@@ -11,7 +11,7 @@ import urllib.error
 import urllib.request
 from typing import Any
 
-from recording import Mock, Peer, Process, RecordTest, segments, varve, wait_until
+from recording import PATIENCE_S, Mock, Peer, Process, RecordTest, segments, varve, wait_until
 from unattended_test import NOW_US, POST
 
 ROOT = pathlib.Path(__file__).parents[2]
@@ -342,6 +342,85 @@ class Restores(Recording):
         metrics = ask(self.follow(url, post(20)), "metrics")
         found = re.findall(r"\nvarve_record_last_gap_timestamp_seconds (\S+)", metrics)
         self.assertGreaterEqual(float(found[0]), NOW_US // 10**6 - 1)
+
+
+class ServersGap(Recording):
+    """The server has the posts 10 to 3000, one every ten seconds, but has lost some of them."""
+
+    def lose(self, first: int, last: int, lost: str) -> str:
+        """`lost`: a whole "segment", or a part of a "sealed" or an "active" one."""
+        self.setUp()
+        posts = [post(n) | {"seq": n // 10} for n in range(10, 3001, 10)]
+        parts = [posts[:first // 10 - 1], posts[first // 10 - 1:last // 10], posts[last // 10:]]
+        for rows in parts if lost == "segment" else [parts[0] + parts[2]]:
+            write(self.source, rows)
+            if lost != "active":
+                varve("seal", self.source)
+        if lost == "segment":
+            segments(self.source)[1].unlink()
+            varve("repair", self.source, "--yes", code=1)
+        else:
+            gap = {"first": first // 10, "last": last // 10}
+            (self.source / "varve-gaps.jsonl").write_text(json.dumps(gap) + "\n")
+        url: str = self.serve(self.source).url
+        return url
+
+    def record_other(self, last: int) -> None:
+        write(self.directory / "other", [post(n) for n in range(10, last + 1, 10)])
+        self.record(self.serve(self.directory / "other").url, "--from", 1, "--limit", last // 10)
+
+    def gap_times(self) -> list[tuple[int, int]]:
+        return [(gap["since_us"], gap["until_us"]) for gap in self.detail("gaps")]
+
+    def test_a_switch_stops_at_it_or_lists_it(self) -> None:
+        # The first gap includes the last row. The second one ends within the first rewind.
+        for first, last, times in (1500, 2200, (2000, 2210)), (1960, 1970, (1950, 1980)):
+            url = self.lose(first, last, "segment")
+            self.record_other(2000)
+            words = ("record", url, self.copy, "--switch-source", "--catch-up")
+            self.assertIn("the source has lost them", varve(*words, code=66).stderr)
+            varve(*words, "--allow-gap")
+            self.assertEqual(self.gap_times(), [tuple(at(n)["witnessed_at"] for n in times)])
+            self.assertIn(" 0 only in B",
+                          varve("diff", "--content", self.copy, self.source, code=4).stdout)
+
+    def test_a_start_within_it_lists_it(self) -> None:
+        for lost in "segment", "sealed":
+            for start, count in (1700, 1), (2215, 0):
+                url = self.lose(1500, 2200, lost)
+                self.record(url, "--from", f"{at(start)['witnessed_at']}us", "--catch-up")
+                self.assertEqual(len(self.detail("gaps")), count)
+
+    def test_a_start_within_the_active_segment_waits_for_it(self) -> None:
+        url = self.lose(1500, 2200, "active")
+        recorder = self.start("record", url, self.copy, "--from", f"{at(1700)['witnessed_at']}us")
+        recorder.wait_for("follow a gap")
+        varve("seal", self.source)
+        recorder.wait_for("records 150 to 220 are missing")
+
+    def test_a_quiet_filter_does_not_hide_it_from_a_switch(self) -> None:
+        for lost in "sealed", "active":
+            url = self.lose(1500, 2200, lost)
+            self.record_other(2000)
+            # The last row does not match this filter, so no repeat can prove the rewind.
+            words = ("record", url, self.copy, "--switch-source", "--catch-up", "--kind", "delete")
+            self.assertIn("are missing", varve(*words, code=66).stderr)
+            varve(*words, "--allow-gap", "--timeout", "1s")
+            self.assertEqual(len(self.detail("gaps")), 1)
+
+    def test_a_refetch_that_begins_within_it_closes_no_gap(self) -> None:
+        for lost in "segment", "sealed", "active":
+            url = self.lose(1500, 2200, lost)
+            self.record(url, "--from", 290, "--catch-up")
+            gap = {"since_us": at(1800)["witnessed_at"], "until_us": at(1900)["witnessed_at"]}
+            (self.copy / "varve-gaps.jsonl").write_text(json.dumps(gap | {"source": url}) + "\n")
+            recorder = self.start("record", url, self.copy, "--refetch", "gaps", "--catch-up")
+            if lost == "active":
+                recorder.wait_for("stream has a gap")
+                varve("seal", self.source)
+            self.assertEqual(recorder.child.wait(PATIENCE_S), 0)
+            self.assertIn("lacks some of its earlier events", recorder.output())
+            self.assertEqual([one["state"] for one in self.detail("gaps")], ["open"])
 
 
 @unittest.skipUnless(PROMTOOL, "promtool is absent; run scripts/packages promtool")

@@ -181,14 +181,16 @@ Result<std::uint64_t> HistoryFetch::find_first_seq(Source& source) {
       if (source->first_seq() > 1 && source->first_time_us() > since_us) {
         log_.lacks_before(source->first_time_us());
       }
-      return *sealed;
+      return source->start_with_gap(*sealed, since_us);
     }
   }
   // A server moves a time that is too old forward without an error, so its reach is checked.
   VARVE_ASSIGN(const auto oldest, server_.first_event(k_min_time_cursor, k_anchor_wait_us));
   if (oldest && (oldest->time_us < since_us || oldest->seq == 1)) {
-    VARVE_ASSIGN(const auto first, server_.first_event(time_cursor(since_us), k_anchor_wait_us));
-    return first.value_or(*oldest).seq;
+    VARVE_ASSIGN(const auto first, server_.first_event(time_cursor(since_us), k_anchor_wait_us,
+                                                       Subscriber::AtGap::fail));
+    // Only a stream that begins one seq earlier shows a gap before that event.
+    return first && first->seq > oldest->seq ? first->seq - 1 : oldest->seq;
   }
   if (!source) {
     return begin_at_oldest(source.error(), oldest);

@@ -132,6 +132,14 @@ Result<std::optional<std::uint64_t>> SourceArchive::seq_at(std::int64_t time_us)
   return seq;
 }
 
+std::uint64_t SourceArchive::start_with_gap(std::uint64_t seq, std::int64_t time_us) const {
+  const auto gap = std::ranges::find_if(extent_.holes, [&](const model::Gap& one) {
+    return one.first > first_seq() && one.last && *one.last < seq &&
+           (one.until_us ? *one.until_us > time_us : *one.last + 1 == seq);
+  });
+  return gap == extent_.holes.end() ? seq : gap->first.value_or(seq);
+}
+
 Result<std::optional<RowMark>> SourceArchive::row_near(std::uint64_t seq) {
   constexpr std::uint64_t k_window = 255;  // narrow, so that the plan names one or two blocks
   Predicate predicate;

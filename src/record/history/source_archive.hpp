@@ -42,6 +42,9 @@ class SourceArchive {
 
   // The seq of the first row that was witnessed at or after the time; nullopt if none is sealed.
   Result<std::optional<std::uint64_t>> seq_at(std::int64_t time_us);
+  // Given that seq, the first one of a gap before it that may have had events from the time on. If
+  // there is none, or it precedes all rows, the same seq.
+  std::uint64_t start_with_gap(std::uint64_t seq, std::int64_t time_us) const;
   // The row with this seq or, if there is none, a row close to it.
   Result<std::optional<RowMark>> row_near(std::uint64_t seq);
   // The last row before this seq, if one is close to it.

@@ -14,6 +14,7 @@ namespace varve::serve {
 
 namespace {
 
+constexpr const char* k_cursor_too_old = "CursorTooOld";
 constexpr std::size_t k_max_frame_dictionary_bytes = std::size_t{16} << 20;
 constexpr std::chrono::milliseconds k_receive_wait{50};
 
@@ -22,6 +23,11 @@ bool is_too_old(const UpgradeFailure& failure) {
 }
 
 }  // namespace
+
+bool tells_of_gap(const StreamChunk::Other& message) {
+  return message.kind == StreamChunk::Other::Kind::error &&
+         (message.name == k_cursor_too_old || message.text.contains(model::k_hole_reason));
+}
 
 std::uint64_t time_cursor(std::int64_t time_us) {
   return std::max(static_cast<std::uint64_t>(std::max<std::int64_t>(time_us, 0)),
@@ -233,13 +239,12 @@ Result<bool> Subscriber::visit(MessageStream& stream, std::int64_t wait_us, cons
                            &StreamChunk::Other::kind) != 0) {
       return fail(ErrorCode::io, "network", "a compressed message could not be decompressed");
     }
-    if (std::ranges::any_of(chunk.others, [](const StreamChunk::Other& other) {
-          return other.name == k_cursor_too_old;
-        })) {
+    if (std::ranges::any_of(chunk.others, tells_of_gap)) {
       if (at_gap == AtGap::stop) {
         return turn(Cause::too_old);
       }
-      return fail(ErrorCode::io, model::k_gap_reason, "the server's stream has a gap");
+      return fail(ErrorCode::io, model::k_gap_reason,
+                  "the server's stream has a gap, which only its sealed segments can bridge");
     }
     return world_.steady_us() - active_us >= wait_us ? turn(Cause::stalled) : Flow<>();
   });

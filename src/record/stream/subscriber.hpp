@@ -16,8 +16,8 @@
 
 namespace varve::serve {
 
-// The name of the error for a cursor that the server no longer replays.
-inline constexpr const char* k_cursor_too_old = "CursorTooOld";
+// Whether the server ends its stream with this message because it lacks the next events.
+bool tells_of_gap(const StreamChunk::Other& message);
 
 // How long a probe waits for an event that the host should have at hand.
 inline constexpr std::int64_t k_anchor_wait_us = 2'000'000;

@@ -52,6 +52,7 @@ Flow<> Recorder::stream() {
   if (messages->server_time_us) {
     archive_.saw_server_time(connection_.opened_at_us);
   }
+  host().names_gaps = messages->next_seq.has_value();
   if (messages->next_seq) {
     VARVE_TRY(check_time_cursor(*messages->next_seq));
   }

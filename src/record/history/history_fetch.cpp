@@ -190,7 +190,8 @@ Result<std::uint64_t> HistoryFetch::find_first_seq(Source& source) {
     VARVE_ASSIGN(const auto first, server_.first_event(time_cursor(since_us), k_anchor_wait_us,
                                                        Subscriber::AtGap::fail));
     // Only a stream that begins one seq earlier shows a gap before that event.
-    return first && first->seq > oldest->seq ? first->seq - 1 : oldest->seq;
+    const std::uint64_t seq = first.value_or(*oldest).seq;
+    return terms_.server_names_gaps && seq > oldest->seq ? seq - 1 : seq;
   }
   if (!source) {
     return begin_at_oldest(source.error(), oldest);

@@ -118,6 +118,7 @@ Result<void> HistoryKeeper::start_download(const RecordHost& host) {
   terms.takes_bootstrap = !job.ordered_until_us && (!job.only_gaps || has_past);
   terms.live_since_us = began_live(note) && !has_past ? note.from_time_us : std::nullopt;
   terms.spares = host.spares;
+  terms.server_names_gaps = host.names_gaps;
   job.download.emplace(world_, *job.server, options_, std::move(terms));
   VARVE_ASSIGN(job.task, world_.repeat([&job] { job.fetch(); }));
   return {};

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Failovers between hosts that resync accounts on their own, restored hosts, and the alerts."""
 
+import contextlib
 import json
 import pathlib
 import re
 import shutil
+import sqlite3
 import subprocess
 import unittest
 import urllib.error
@@ -369,6 +371,10 @@ class ServersGap(Recording):
         write(self.directory / "other", [post(n) for n in range(10, last + 1, 10)])
         self.record(self.serve(self.directory / "other").url, "--from", 1, "--limit", last // 10)
 
+    def count(self, table: str) -> int:
+        with contextlib.closing(sqlite3.connect(self.directory / "app.db")) as database:
+            return int(database.execute(f"select count(*) from {table}").fetchone()[0])
+
     def gap_times(self) -> list[tuple[int, int]]:
         return [(gap["since_us"], gap["until_us"]) for gap in self.detail("gaps")]
 
@@ -407,6 +413,18 @@ class ServersGap(Recording):
             self.assertIn("are missing", varve(*words, code=66).stderr)
             varve(*words, "--allow-gap", "--timeout", "1s")
             self.assertEqual(len(self.detail("gaps")), 1)
+
+    def test_a_feed_that_begins_with_it_gets_its_rows_from_another_server(self) -> None:
+        # After a switch, a fetch includes the minute before the gap.
+        for first, start, count in (1500, f"{at(1700)['witnessed_at']}us", 137), (10, "1", 300):
+            url = self.lose(first, 2200, "sealed")
+            write(self.directory / "other", [post(n) for n in range(10, 3001, 10)])
+            other = self.serve(self.directory / "other").url
+            words = ("--table", "posts", "-o", self.directory / "app.db", "--catch-up")
+            varve("feed", url, *words, "--from", start)
+            self.assertEqual((self.count("posts"), self.count("varve_gaps")), (80, 1))
+            varve("feed", other, *words, "--switch-source")
+            self.assertEqual((self.count("posts"), self.count("varve_gaps")), (count, 0))
 
     def test_a_refetch_that_begins_within_it_closes_no_gap(self) -> None:
         for lost in "segment", "sealed", "active":

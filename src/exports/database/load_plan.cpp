@@ -251,15 +251,24 @@ class LoadPlanner {
 
   using PassedGaps = std::vector<std::pair<model::LogGap, GapState>>;
 
+  // Until a segment has expired, a gap before the first row has cost the recording events too.
+  Result<std::int64_t> archive_start_us(StoreView& log) const {
+    VARVE_ASSIGN(const auto first, model::cursor_of_first({}, run_.format, log));
+    VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(log));
+    const std::int64_t first_us = first.value_or(model::Cursor()).time_us.value_or(INT64_MIN);
+    return extent.first_segment.value_or(0) != 0
+               ? first_us
+               : std::min(first_us, options_.keeper->recorded_since_us().value_or(INT64_MIN));
+  }
+
   // A load that moves the cursor passes gaps in place of the feed.
   Result<void> miss_gaps(const PassedGaps& passed, StoreView& log,
                          std::optional<std::int64_t> read_us) {
     if (place_ && !run_.must_reconcile) {
       return {};
     }
-    VARVE_ASSIGN(const auto first, model::cursor_of_first({}, run_.format, log));
-    const std::int64_t since_us =
-        read_us.value_or(first.value_or(model::Cursor()).time_us.value_or(INT64_MIN));
+    VARVE_ASSIGN(const std::int64_t since_us,
+                 read_us ? Result<std::int64_t>(*read_us) : archive_start_us(log));
     for (const auto& [gap, state] : passed) {
       VARVE_ASSIGN(const model::GapPlace at, model::place_gap(gap, run_.format, log));
       const GapState now = session_.miss(gap, at, since_us);

@@ -438,7 +438,7 @@ model::Gap Recorder::gap_of(const Hole& hole) const {
   model::Gap gap{.until_us = hole.next_us, .cause = hole.cause, .source = host().name};
   gap.since_us = position_.has_rows() ? std::optional(position_.complete_us()) : position_.time();
   if (hole.since_us && hole.next_us < gap.since_us) {
-    gap.since_us = hole.since_us;
+    gap.since_us = std::min(gap.since_us, hole.since_us);
   }
   if (position_.seq() && position_.overlap() == nullptr) {
     // A history may have taken the first seqs. A gap that included them would hide their loss.

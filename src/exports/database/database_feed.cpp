@@ -9,6 +9,7 @@
 
 #include "base/ensure.hpp"
 #include "base/interrupt.hpp"
+#include "exports/database/descriptions.hpp"
 #include "exports/database/table_binding.hpp"
 #include "exports/export_target.hpp"
 #include "model/table_names.hpp"
@@ -319,7 +320,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
                           place.since_us >= session_.gaps.ahead_until_us();
     VARVE_ASSIGN(const bool is_recorded, has_events_of(gap, run_.format, view));
     session_.gaps.note(gap, is_ahead && !is_recorded ? GapState::missed : GapState::kept);
-    session_.warn_of_gap(model::recorded_gap_finding(gap, "").message,
+    session_.warn_of_gap(describe_listed_gap(gap),
                          "; `varve record --refetch gaps` can repair them");
     return {};
   }

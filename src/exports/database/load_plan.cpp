@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/json_writer.hpp"
+#include "exports/database/descriptions.hpp"
 
 namespace varve::exports {
 
@@ -89,7 +90,8 @@ class LoadPlanner {
       const bool has_recorder = place_ && options_.keeper == nullptr;
       const std::string advice =
           refetch_advice(how, has_recorder ? place_->time_us.value_or(0) : 0);
-      session_.warn_of_gap(how.text(), advice.empty() ? "" : advice + ", unless you have done so");
+      session_.warn_of_gap(describe_break(how),
+                           advice.empty() ? "" : advice + ", unless you have done so");
     } else if (how.kind != Answer::continues) {
       return session_.pass(how);
     }
@@ -148,8 +150,7 @@ class LoadPlanner {
   Result<void> miss_expired_history(const model::LogExtent& extent, StoreView& log) {
     if (options_.notes_deliveries && extent.first_segment.value_or(0) != 0) {
       VARVE_ASSIGN(const auto first, model::cursor_of_first({}, run_.format, log));
-      session_.miss(INT64_MIN, first.value_or(model::Cursor()).time_us,
-                    "a new table lacks the records that the archive no longer has");
+      session_.miss(INT64_MIN, first.value_or(model::Cursor()).time_us, k_expired_history);
     }
     return {};
   }
@@ -162,9 +163,8 @@ class LoadPlanner {
       }
       const std::string& collection = layout_.tables[at].collection;
       if (const auto pause = options_.keeper->pause_of(collection)) {
-        std::string text = "the archive did not record " + collection + " for a time after ";
-        base::append_rfc3339(text, pause->since_us);
-        session_.miss(pause->since_us, pause->until_us, text);
+        session_.miss(pause->since_us, pause->until_us,
+                      describe_collection_pause(collection, *pause));
       }
     }
   }
@@ -287,7 +287,7 @@ class LoadPlanner {
       const bool may_leave_rows =
           gap.state == model::Gap::State::open || (place_ && state == GapState::missed);
       if (gap.recorded && may_leave_rows && ledger.state_of(gap) == GapState::unknown) {
-        ledger.list(model::recorded_gap_finding(gap, "").message);
+        ledger.list(describe_listed_gap(gap));
       }
     }
     ledger.forget_states();

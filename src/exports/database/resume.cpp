@@ -12,8 +12,8 @@
 #include <optional>
 #include <utility>
 
-#include "base/json_writer.hpp"
 #include "engine/function_sink.hpp"
+#include "exports/database/descriptions.hpp"
 #include "exports/database/session.hpp"
 
 namespace varve::exports {
@@ -32,7 +32,7 @@ class Resumption {
       if (session_.gaps.state_of(gap) == GapState::missed) {
         VARVE_ASSIGN(const model::GapPlace at, model::place_gap(gap, format_, log_));
         if (at.since_us) {
-          missed_.add(*at.since_us, at.until_us, model::recorded_gap_finding(gap, "").message);
+          missed_.add(*at.since_us, at.until_us, describe_listed_gap(gap));
         }
       }
     }
@@ -98,9 +98,8 @@ class Resumption {
     VARVE_ASSIGN(const auto first, model::cursor_of_first({}, format_, log_));
     const std::optional<std::int64_t> first_us = first.value_or(model::Cursor()).time_us;
     if (!first_us || *first_us > read_us) {
-      const std::string text = "the time before the archive's first row";
-      session_.gaps.list(text);
-      missed_.add(read_us, first_us, text);
+      session_.gaps.list(k_before_first_row);
+      missed_.add(read_us, first_us, k_before_first_row);
     }
     return {};
   }
@@ -171,10 +170,7 @@ class Resumption {
     if (before) {
       return before;
     }
-    std::string text = "the events after ";
-    base::append_rfc3339(text, read_us);
-    session_.miss(read_us, next.time_us,
-                  text + " are missing: the archive lost or removed them before they were read");
+    session_.miss(read_us, next.time_us, describe_lost_events(read_us));
     return model::cursor_before(0, extent_);
   }
 

@@ -9,6 +9,7 @@
 
 #include "base/json_writer.hpp"
 #include "base/whole_number.hpp"
+#include "exports/database/descriptions.hpp"
 
 namespace varve::exports {
 
@@ -33,7 +34,7 @@ GapState DatabaseSession::miss(const model::LogGap& gap, const model::GapPlace& 
     return GapState::kept;
   }
   miss(std::max(place.since_us.value_or(read_us), read_us), place.until_us,
-       model::recorded_gap_finding(gap, "").message);
+       describe_listed_gap(gap));
   return GapState::missed;
 }
 
@@ -41,7 +42,7 @@ Result<void> DatabaseSession::pass_with_keeper(const model::Continuity& how, std
   using enum model::Continuity::Kind;
   if (how.kind == missing || (how.kind == hole && how.gap.recorded)) {
     gaps.note({how.gap, model::GapOrigin::own_loss}, GapState::missed);
-    miss(read_us, std::nullopt, how.text());
+    miss(read_us, std::nullopt, describe_break(how));
     return {};
   }
   if (how.kind == hole) {
@@ -100,7 +101,7 @@ Result<void> DatabaseSession::pass(const model::Continuity& how) {
       const bool has_read = gaps.ahead_until_us() > run.counters.last_time_us.load();
       gaps.note(gap, has_read ? GapState::kept : GapState::missed);
     }
-    warn_of_gap(how.text());
+    warn_of_gap(describe_break(how));
     return {};
   }
   Error error = how.error(run.options.source.path);
@@ -126,7 +127,7 @@ Result<void> DatabaseSession::pass(Finding finding, bool may_skip_damage) {
   Result<void> passed;
   if (finding.severity == Severity::error && run.options.source.allow_gap && may_skip_damage) {
     run.verdict = worse(run.verdict, finding.verdict);
-    warn_of_gap(fmt::format("{} is unreadable at offset {}", finding.file, finding.offset));
+    warn_of_gap(describe_damage(finding));
   } else if (finding.severity == Severity::error) {
     passed = fail(error_code(finding.verdict), finding.code,
                   std::string("the export stopped before the damage; repair the archive") +

@@ -14,8 +14,8 @@
 #include <utility>
 
 #include "base/in_quotes.hpp"
-#include "base/json_writer.hpp"
 #include "exports/database/app_set_up.hpp"
+#include "exports/database/descriptions.hpp"
 #include "exports/database/load.hpp"
 #include "exports/database/load_plan.hpp"
 #include "exports/database/validity_changes.hpp"
@@ -239,10 +239,7 @@ class DatabaseSetUp final : private FindingSink {
     if (!pause) {
       return;
     }
-    std::string text = "the archive recorded only some accounts from ";
-    base::append_rfc3339(text, pause->since_us);
-    text += " to ";
-    base::append_rfc3339(text, pause->until_us);
+    const std::string text = describe_account_pause(*pause);
     if (!session_.missed->has(text)) {  // or the part that has been fetched would open again
       session_.miss(pause->since_us, pause->until_us, text);
     }

@@ -9,7 +9,8 @@ set(varve_product_queue tay verbs_job python_jobs)
 set(varve_product_feed jss serve explorer_archive verbs_feed python_scans)
 set(varve_every_product main python)
 # Only the program links these.
-set(varve_program_folders tools src/http src/serve src/explorer src/gateway src/record src/mirror src/feed)
+set(varve_program_folders tools src/http src/serve src/explorer src/gateway src/record src/mirror src/feed
+    src/database)
 
 # The components, which are the targets varve::NAME. `varve` is the whole library.
 set(varve_component_log arena_log c_log)

@@ -120,7 +120,8 @@ SANITIZED_FOLDERS = {
     "store": Folder(5, ("test_store",), "src/absent src/detect"),
     "backup": Folder(2.5, ("test_store",), "src/store/backup src/engine/backup"),
     "encoders": Folder(1, ("test_store",)),
-    "exports": Folder(4, ("test_store", "test_life")),
+    "exports": Folder(4, ("test_store", "test_life"), "src/database"),
+    "database": Folder(1, ("test_database",)),
     "serve": Folder(2, ("test_serve",)),
     "http": Folder(0.5, ("test_serve",)),
     "remote": Folder(2, ("test_serve",)),
@@ -304,7 +305,8 @@ def lives() -> list[Part]:
         return part(f"lives:{name}", command, paths, None, built("test_life"))
 
     steps = "VARVE_LIFE_STEPS=100000"
-    archive = "src/jss src/record src/exports"
+    archive = "src/jss src/record src/database"
+    readers = f"{FORMATS} src/exports src/database"
     return [
         life("log", steps, "LogLife.KeepsTheRules*", "src/arena"),
         life("consumers", "VARVE_LIFE_STEPS=30000", "LogLife.KeepsThem*", "src/arena"),
@@ -312,7 +314,7 @@ def lives() -> list[Part]:
         life("document", steps, "LifeOfADocument.Keeps*", "src/kladde"),
         life("archive", steps, "*ArchiveLife.Keeps*-*Postgres", archive),
         life("listing", "VARVE_LIFE_SEEDS=40", "ListingLife.Undoes*", archive),
-        life("readers", "VARVE_LIFE_SEEDS=40", "*/Life.EveryReader*", f"{FORMATS} src/exports"),
+        life("readers", "VARVE_LIFE_SEEDS=40", "*/Life.EveryReader*", readers),
         life("feed", "VARVE_LIFE_SEEDS=300", "FeedLife.Keeps*Sqlite", f"{archive} src/feed"),
         life("postgres", "VARVE_LIFE_SEEDS=30", "*Life.Keeps*Postgres", f"{archive} src/feed"),
     ]
@@ -356,7 +358,7 @@ def scale() -> list[Part]:
             "databases",
             "VARVE_CHANGE_SEEDS=20 ctest --preset dev --no-tests=error "
             "-R '^exports\\.(sqlite|postgres|changes)$'",
-            "tests/exports src/exports",
+            "tests/exports src/exports src/database",
             built("tests_of_exports"),
         ),
         large(
@@ -424,7 +426,7 @@ def released() -> list[Part]:
 
 def prove() -> list[Part]:
     groups = {name: f"tests/{name} src/{name}" for name in ("arena", "kladde", "tay", "jss")}
-    groups["writers"] = f"{FORMATS} src/store src/mirror src/record src/exports"
+    groups["writers"] = f"{FORMATS} src/store src/mirror src/record src/exports src/database"
     groups["damage"] = f"tests/damage tests/exhaustive {FORMATS}"
     groups["machine"] = FORMATS
     return [

@@ -207,8 +207,8 @@ void ArchiveHome::write_copy(const Settings& settings) {
 Result<void> ArchiveHome::check_change(const Settings& stored, CombinedSettings& combined) const {
   serve::NameSet& collections = combined.settings.collections;
   Result<void> checked =
-      exports::check_database(jss::format(), world_.files, options_.database,
-                              [&](std::string_view name) { return collections.includes(name); });
+      database::check_database(jss::format(), world_.files, options_.database,
+                               [&](std::string_view name) { return collections.includes(name); });
   if (checked || refuses_command(checked.error())) {
     return checked;
   }
@@ -259,7 +259,7 @@ Result<serve::NameSet> ArchiveHome::note_pauses(Note& note) const {
   }
   VARVE_ASSIGN(const std::int64_t until_us, resumption_us());
   for (const auto& [name, time_us] : last_us) {
-    note.pauses.try_emplace(name, exports::MissedTime{time_us}).first->second.until_us = until_us;
+    note.pauses.try_emplace(name, database::MissedTime{time_us}).first->second.until_us = until_us;
     resumed.names.insert(name);
   }
   return resumed;

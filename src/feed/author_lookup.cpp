@@ -11,7 +11,7 @@ namespace varve::feed {
 
 namespace {
 
-using AnswerKind = exports::AuthorAnswer::Kind;
+using AnswerKind = database::AuthorAnswer::Kind;
 
 // Enough to keep the directory busy, and few enough that a new author waits only seconds. Other
 // hosts do not count, because a slow one must hold up nobody else.
@@ -54,7 +54,7 @@ std::size_t AuthorLookup::capacity() {
 
 void AuthorLookup::ask(const std::string& did, std::int64_t asked_us, bool is_outdated) {
   const base::MutexLock lock(mutex_);
-  const auto waiting = std::ranges::find_if(answers_, [&](const exports::AuthorAnswer& answer) {
+  const auto waiting = std::ranges::find_if(answers_, [&](const database::AuthorAnswer& answer) {
     return answer.kind == AnswerKind::complete && answer.did == did;
   });
   if (waiting != answers_.end() && !is_outdated && !lookups_.contains(did)) {
@@ -80,7 +80,7 @@ void AuthorLookup::begin(Lookup& lookup, std::shared_ptr<serve::AuthorInquiry> i
   unsent_.push_back(std::move(inquiry));
 }
 
-std::vector<exports::AuthorAnswer> AuthorLookup::answers(std::size_t limit) {
+std::vector<database::AuthorAnswer> AuthorLookup::answers(std::size_t limit) {
   const base::MutexLock lock(mutex_);
   const auto count = static_cast<std::ptrdiff_t>(std::min(limit, answers_.size()));
   return {answers_.begin(), answers_.begin() + count};

@@ -19,13 +19,13 @@
 #include <vector>
 
 #include "base/mutex.hpp"
-#include "exports/database/author_source.hpp"
+#include "database/interface/author_source.hpp"
 #include "record/accounts/author_inquiries.hpp"
 
 namespace varve::feed {
 
 // Thread-safe.
-class AuthorLookup final : public exports::AuthorSource {
+class AuthorLookup final : public database::AuthorSource {
  public:
   // The references `world` and `failed` outlive the object. `options` has its defaults. `failed`
   // counts the authors whose last lookup a service has failed or refused.
@@ -39,7 +39,7 @@ class AuthorLookup final : public exports::AuthorSource {
   std::int64_t now_us() override { return world_.environment.now_us(); }
   std::size_t capacity() override;
   void ask(const std::string& did, std::int64_t asked_us, bool is_outdated) override;
-  std::vector<exports::AuthorAnswer> answers(std::size_t limit) override;
+  std::vector<database::AuthorAnswer> answers(std::size_t limit) override;
   void acknowledge(std::size_t count) override;
   bool is_busy() override;
 
@@ -76,7 +76,7 @@ class AuthorLookup final : public exports::AuthorSource {
   std::set<std::string> failed_ VARVE_GUARDED_BY(mutex_);
   Inquiries unsent_ VARVE_GUARDED_BY(mutex_);
   std::size_t open_documents_ VARVE_GUARDED_BY(mutex_) = 0;  // that the directory is asked for
-  std::deque<exports::AuthorAnswer> answers_ VARVE_GUARDED_BY(mutex_);
+  std::deque<database::AuthorAnswer> answers_ VARVE_GUARDED_BY(mutex_);
 
   serve::HostQueue hosts_;  // last, so that its tasks end first
 };

@@ -4,7 +4,7 @@
 #include <array>
 #include <cerrno>
 
-#include "exports/database/database.hpp"
+#include "database/drivers/database.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/watched_file.hpp"
 #include "record/decisions.hpp"
@@ -46,7 +46,7 @@ constexpr std::array k_fault_cases = std::to_array<serve::DecisionCase<FaultFact
 
 bool refuses_command(const Error& error) {
   return error.code == ErrorCode::invalid_argument || error.system_errno == EEXIST ||
-         error.reason == exports::k_second_exporter;
+         error.reason == database::k_second_exporter;
 }
 
 Remedy judge_fault(const FaultFacts& facts) {

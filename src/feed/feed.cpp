@@ -44,7 +44,7 @@ class StoppedClock final : public io::Environment {
 class Supervisor {
  public:
   Supervisor(serve::RecordWorld& world, const FeedOptions& options,
-             exports::DatabaseObserver& observer, FeedCounters& counters)
+             database::DatabaseObserver& observer, FeedCounters& counters)
       : world_(world), options_(options), observer_(observer), counters_(counters) {}
 
   Result<void> run() {
@@ -214,7 +214,7 @@ class Supervisor {
 
   serve::RecordWorld& world_;
   const FeedOptions& options_;
-  exports::DatabaseObserver& observer_;
+  database::DatabaseObserver& observer_;
   FeedCounters& counters_;
   // Between two rounds every wait polls this, so it also shows that the feed is alive.
   const std::function<bool()> stop_ = [this] {
@@ -241,7 +241,7 @@ Result<void> check_refetch_request(const serve::RecordOptions& record) {
 }  // namespace
 
 Result<void> run(serve::RecordWorld& world, FeedOptions options,
-                 exports::DatabaseObserver& observer, FeedCounters& counters) {
+                 database::DatabaseObserver& observer, FeedCounters& counters) {
   // A mistake in these must not leave an archive behind, or widen its stored filter.
   for (const std::string& url : options.urls) {
     serve::RecordOptions unused = options.record;  // the recorder applies the address's query

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "exports/database/export_database.hpp"
+#include "database/export_database.hpp"
 #include "feed/settings.hpp"
 #include "record/record.hpp"
 
@@ -31,7 +31,7 @@ struct FeedOptions {
   // and gets all messages except the exporter's. `tick` is also called during a repair.
   serve::RecordOptions record;
   // Without tables, it has all that its lexicons define.
-  exports::DatabaseOptions database;
+  database::DatabaseOptions database;
   bool accepts_gaps = false;  // each counts as closed after one more attempt
   bool syncs_early = true;    // for the tables' records; otherwise as if the stream were busy
   // The lexicons are those of --app (app_defaults.hpp). `record.accounts` must then be set.
@@ -44,7 +44,7 @@ struct FeedOptions {
 struct FeedCounters {
   using Count = std::atomic<std::uint64_t>;
   serve::RecordCounters record;
-  exports::DatabaseCounters database;
+  database::DatabaseCounters database;
   Count open_gaps = 0;       // times that the database or the archive lacks
   Count repairs = 0;         // including the times that the archive was lost
   Count repairing = 0;       // 1 while the condition lasts
@@ -55,9 +55,9 @@ struct FeedCounters {
 // Runs until `remote.interrupted` returns true, or until the recorder ends by itself and the
 // database has all its rows. `observer` is called on one thread at a time.
 //
-// Errors: those of serve::record(), exports::keep_database(), ArchiveHome::open() and repair() for
+// Errors: those of serve::record(), database::keep_database(), ArchiveHome::open() and repair() for
 // which judge_fault() has no remedy.
 Result<void> run(serve::RecordWorld& world, FeedOptions options,
-                 exports::DatabaseObserver& observer, FeedCounters& counters);
+                 database::DatabaseObserver& observer, FeedCounters& counters);
 
 }  // namespace varve::feed

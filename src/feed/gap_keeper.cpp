@@ -19,7 +19,7 @@ namespace varve::feed {
 
 namespace {
 
-using exports::MissedTime;
+using database::MissedTime;
 
 constexpr std::int64_t k_first_order_retry_us = serve::in_us(std::chrono::minutes(10));
 constexpr std::int64_t k_longest_order_retry_us = serve::in_us(std::chrono::hours(24));
@@ -259,7 +259,7 @@ void GapKeeper::watch_source(const std::string& first_url) {
   }
 }
 
-std::optional<exports::FetchedTimes> GapKeeper::fetched() {
+std::optional<database::FetchedTimes> GapKeeper::fetched() {
   const base::MutexLock lock(mutex_);
   return fetched_;
 }
@@ -404,21 +404,21 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
 Result<void> GapKeeper::records_before(const serve::AccountTimes& cuts,
                                        const serve::UriVisitor& visit,
                                        const std::function<bool()>& stop) {
-  std::vector<exports::AccountCut> accounts;
+  std::vector<database::AccountCut> accounts;
   for (const auto& [did, time_us] : cuts) {
     accounts.push_back({did, time_us});
   }
   return ask_until(
-      stop, [&] { return exports::records_before(world_.files, database_, accounts, visit); });
+      stop, [&] { return database::records_before(world_.files, database_, accounts, visit); });
 }
 
 Result<std::vector<std::string>> GapKeeper::stored_accounts(const std::function<bool()>& stop) {
-  return ask_until(stop, [this] { return exports::stored_accounts(world_.files, database_); });
+  return ask_until(stop, [this] { return database::stored_accounts(world_.files, database_); });
 }
 
 Result<std::vector<serve::ReadAccount>> GapKeeper::read_accounts(
     const std::vector<std::string>& dids, const std::function<bool()>& stop) {
-  const auto ask = [&] { return exports::account_states(world_.files, database_, dids); };
+  const auto ask = [&] { return database::account_states(world_.files, database_, dids); };
   VARVE_ASSIGN(const auto states, ask_until(stop, ask));
   std::vector<serve::ReadAccount> accounts;
   accounts.reserve(states.size());

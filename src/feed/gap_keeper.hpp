@@ -26,7 +26,7 @@
 #include <vector>
 
 #include "base/mutex.hpp"
-#include "exports/database/archive_keeper.hpp"
+#include "database/interface/archive_keeper.hpp"
 #include "feed/archive_home.hpp"
 #include "feed/segment_check.hpp"
 #include "record/history/repair_orders.hpp"
@@ -34,7 +34,7 @@
 namespace varve::feed {
 
 // Thread-safe.
-class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrders {
+class GapKeeper final : public database::ArchiveKeeper, public serve::RepairOrders {
  public:
   // The references outlive the object.
   GapKeeper(serve::RecordWorld& world, ArchiveHome& home, const FeedOptions& options,
@@ -51,14 +51,14 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
 
   std::optional<std::int64_t> complete_us() override;
   std::uint64_t complete_seq() override { return complete_seq_; }
-  void lacks(const std::vector<exports::MissedTime>& missed, bool is_new) override;
+  void lacks(const std::vector<database::MissedTime>& missed, bool is_new) override;
   std::optional<std::int64_t> recorded_since_us() override;
   std::uint64_t history_seq() override;
   bool records(std::string_view collection) override;
-  std::optional<exports::MissedTime> pause_of(std::string_view collection) override;
-  std::optional<exports::MissedTime> account_pause() override;
+  std::optional<database::MissedTime> pause_of(std::string_view collection) override;
+  std::optional<database::MissedTime> account_pause() override;
   std::chrono::microseconds time_margin() override;
-  std::optional<exports::FetchedTimes> fetched() override;
+  std::optional<database::FetchedTimes> fetched() override;
 
   bool has_order() override;
   serve::RepairOrder take_order() override;
@@ -80,7 +80,7 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   struct Taken {
     std::vector<OpenGap> gaps;
     // What the database had missed then; absent once that has changed.
-    std::optional<std::vector<exports::MissedTime>> missed;
+    std::optional<std::vector<database::MissedTime>> missed;
     std::int64_t since_us = INT64_MIN;  // the missed times before it were left out
     std::int64_t until_us = INT64_MIN;
     bool needs_listing = false;
@@ -89,12 +89,12 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   Result<std::vector<OpenGap>> find_open_gaps();
   std::int64_t first_row_us() const;
   bool is_due(const OpenGap& gap) const VARVE_REQUIRES(mutex_);
-  bool is_due(const exports::MissedTime& time) const VARVE_REQUIRES(mutex_);
+  bool is_due(const database::MissedTime& time) const VARVE_REQUIRES(mutex_);
   void count_open_gaps() VARVE_REQUIRES(mutex_);
 
   serve::RecordWorld& world_;
   ArchiveHome& home_;
-  const exports::DatabaseOptions& database_;
+  const database::DatabaseOptions& database_;
   const std::function<void(const std::string&)>& notify_;
   const bool accepts_gaps_;
   SegmentCheck& check_;
@@ -113,9 +113,9 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   // Times of events are the server's, and all others are steady ones.
   base::Mutex mutex_;
   std::vector<OpenGap> gaps_ VARVE_GUARDED_BY(mutex_);
-  std::vector<exports::MissedTime> missed_ VARVE_GUARDED_BY(mutex_);
+  std::vector<database::MissedTime> missed_ VARVE_GUARDED_BY(mutex_);
   Taken taken_ VARVE_GUARDED_BY(mutex_);
-  std::optional<exports::FetchedTimes> fetched_ VARVE_GUARDED_BY(mutex_);
+  std::optional<database::FetchedTimes> fetched_ VARVE_GUARDED_BY(mutex_);
   std::set<std::string> closed_gaps_ VARVE_GUARDED_BY(mutex_);  // a new loss ends the round
   // What has had its order since the last retry.
   std::set<std::string> tried_gaps_ VARVE_GUARDED_BY(mutex_);

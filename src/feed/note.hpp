@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "exports/database/archive_keeper.hpp"
+#include "database/interface/archive_keeper.hpp"
 #include "feed/settings.hpp"
 #include "varve/file_system.hpp"
 
@@ -29,10 +29,10 @@ struct Note {
   std::optional<std::int64_t> repair_us = {};
   // The collections that are recorded again after --narrow, each with the time in between, until
   // that is fetched.
-  std::map<std::string, exports::MissedTime> pauses = {};
+  std::map<std::string, database::MissedTime> pauses = {};
   // The time in which a list of accounts replaced the recording of all, until that is fetched. Its
   // end is valid only while Settings::lists_accounts is false.
-  std::optional<exports::MissedTime> account_pause = {};
+  std::optional<database::MissedTime> account_pause = {};
 };
 
 std::string note_text(const Note& note);

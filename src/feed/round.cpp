@@ -115,7 +115,7 @@ void Round::watch_recorder() {
   }
 }
 
-void Round::keep_database(exports::DatabaseOptions database, const std::function<bool()>& stop) {
+void Round::keep_database(database::DatabaseOptions database, const std::function<bool()>& stop) {
   try {
     const base::InterruptScope scope([&] {
       exporter_has_polled_ = true;
@@ -123,8 +123,8 @@ void Round::keep_database(exports::DatabaseOptions database, const std::function
     });
     // A second reconcile, after a repair, would bring back the rows that were deleted since.
     database.reconcile = database.reconcile && counters_.database.transactions == 0;
-    const auto kept = exports::keep_database(jss::format(), world_.files, database, observer_,
-                                             counters_.database);
+    const auto kept = database::keep_database(jss::format(), world_.files, database, observer_,
+                                              counters_.database);
     note_fault(Part::exporter, kept ? Result<void>() : std::unexpected(kept.error()));
   } catch (const base::Interrupted&) {
     return;  // the database is at its last commit
@@ -134,7 +134,7 @@ void Round::keep_database(exports::DatabaseOptions database, const std::function
 }
 
 // The database has the last word on the tables' names, so the archive learns them only now.
-void Round::report_tables(std::span<const exports::KeptTable> tables, bool have_changed) {
+void Round::report_tables(std::span<const database::KeptTable> tables, bool have_changed) {
   // The exporter's start may be interrupted and repeated.
   if (have_changed && !has_announced_tables_.exchange(true)) {
     announce_tables(options_, tables);
@@ -226,7 +226,7 @@ Result<void> Round::record_with_tasks() {
 }
 
 std::optional<PartFault> Round::run() {
-  exports::DatabaseOptions last_pass = database_;
+  database::DatabaseOptions last_pass = database_;
   last_pass.source.idle_exit = std::chrono::seconds(0);
   gaps_.read_gaps_if_changed();
   const auto author_task = look_up_authors();

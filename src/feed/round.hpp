@@ -28,7 +28,7 @@ class Round {
     serve::RecordWorld& world;
     ArchiveHome& home;
     const FeedOptions& options;
-    exports::DatabaseObserver& observer;
+    database::DatabaseObserver& observer;
     FeedCounters& counters;
   };
   explicit Round(const Parts& parts);
@@ -41,8 +41,8 @@ class Round {
   Result<void> run_recorder();
   Result<void> record_with_tasks();
   void watch_recorder();
-  void keep_database(exports::DatabaseOptions database, const std::function<bool()>& stop);
-  void report_tables(std::span<const exports::KeptTable> tables, bool have_changed);
+  void keep_database(database::DatabaseOptions database, const std::function<bool()>& stop);
+  void report_tables(std::span<const database::KeptTable> tables, bool have_changed);
   void do_upkeep();
   void expire_damaged_bytes_if_due();
   void note_fault(Part part, const Result<void>& outcome);
@@ -51,10 +51,10 @@ class Round {
   serve::RecordWorld& world_;
   ArchiveHome& home_;
   const FeedOptions& options_;
-  exports::DatabaseObserver& observer_;
+  database::DatabaseObserver& observer_;
   FeedCounters& counters_;
   serve::RecordOptions record_;
-  exports::DatabaseOptions database_;
+  database::DatabaseOptions database_;
   SegmentCheck check_;
   GapKeeper gaps_;
   std::optional<AuthorLookup> authors_;

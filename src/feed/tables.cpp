@@ -9,7 +9,8 @@
 #include <set>
 #include <string>
 
-#include "exports/database/layout.hpp"
+#include "database/schema/app_tables.hpp"
+#include "database/schema/layout.hpp"
 #include "jss/format.hpp"
 #include "jss/lexicon/catalog.hpp"
 #include "jss/lexicon/lexicon_input.hpp"
@@ -65,19 +66,19 @@ Result<void> recall_names(FeedOptions& options) {
 
 // Defines the record types that the lexicons have lost, and returns those that have a table. The
 // recorder must not wait for a database that is down, so the archive's list then stands in.
-Result<std::vector<std::string>> recall_retired_types(exports::DatabaseOptions& database) {
+Result<std::vector<std::string>> recall_retired_types(database::DatabaseOptions& database) {
   model::TypedTables::Options& definitions = database.source.open.options;
-  VARVE_ASSIGN(auto noted, exports::add_retired_types(jss::format(), database.earlier_definitions,
-                                                      definitions));
-  const auto stored = exports::stored_definitions(io::posix_file_system(), database);
+  VARVE_ASSIGN(auto noted, database::add_retired_types(jss::format(), database.earlier_definitions,
+                                                       definitions));
+  const auto stored = database::stored_definitions(io::posix_file_system(), database);
   if (!stored) {
     return noted;  // the exporter reports that error
   }
-  return exports::add_retired_types(jss::format(), *stored, definitions);
+  return database::add_retired_types(jss::format(), *stored, definitions);
 }
 
 void warn_of_changed_names(const FeedOptions& options, const jss::TableSpec& table) {
-  const std::string stored = exports::stored_table_name("", table.name);
+  const std::string stored = database::stored_table_name("", table.name);
   if (stored != table.name &&
       model::is_fixed_name(table.name, options.database.source.open.options)) {
     options.record.notify(
@@ -146,18 +147,18 @@ Result<void> choose_tables(FeedOptions& options) {
   return {};
 }
 
-void announce_tables(const FeedOptions& options, std::span<const exports::KeptTable> tables) {
-  for (const exports::KeptTable& table : tables) {
+void announce_tables(const FeedOptions& options, std::span<const database::KeptTable> tables) {
+  for (const database::KeptTable& table : tables) {
     options.record.notify(fmt::format("the table {}{} has the records of {}",
                                       options.database.prefix, table.name, table.collection));
   }
 }
 
 Result<std::string> lexicon_note(const FeedOptions& options,
-                                 std::span<const exports::KeptTable> tables) {
+                                 std::span<const database::KeptTable> tables) {
   VARVE_ASSIGN(const auto catalog, jss::TableCatalog::read(options.database.source.open.options));
   std::vector<jss::NamedType> names;
-  for (const exports::KeptTable& table : tables) {
+  for (const database::KeptTable& table : tables) {
     const jss::TableSpec* const source = catalog->find(table.source);
     const auto& builtins = jss::builtin_tables();
     const bool is_known = std::ranges::any_of(builtins, [&](const jss::TableSpec& builtin) {

@@ -18,10 +18,10 @@ namespace varve::feed {
 // the database's tables that they no longer define.
 Result<void> choose_tables(FeedOptions& options);
 
-void announce_tables(const FeedOptions& options, std::span<const exports::KeptTable> tables);
+void announce_tables(const FeedOptions& options, std::span<const database::KeptTable> tables);
 // The text of jss::k_lexicon_note_name; empty if every archive has these tables.
 Result<std::string> lexicon_note(const FeedOptions& options,
-                                 std::span<const exports::KeptTable> tables);
+                                 std::span<const database::KeptTable> tables);
 
 std::vector<FilterTerm> filter_terms(const serve::NameSet& collections);
 

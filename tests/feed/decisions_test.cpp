@@ -8,7 +8,7 @@
 #include <cerrno>
 
 #include "base/checksum.hpp"
-#include "exports/database/database.hpp"
+#include "database/drivers/database.hpp"
 #include "feed/faults.hpp"
 #include "feed/note.hpp"
 #include "feed/settings.hpp"
@@ -57,7 +57,7 @@ TEST(FeedFaults, EachHasItsRemedy) {
       {"a quota at the start", {preparation, feed_error(io, "", EDQUOT)}, Remedy::wait_for_space},
       {"a full disk with a caller", {recorder, full, no_segments, true, 0, true}, Remedy::stop},
       {"a replaced database, whose old log must go first",
-       {exporter, feed_error(io, exports::k_database_replaced)},
+       {exporter, feed_error(io, database::k_database_replaced)},
        Remedy::stop},
       {"an I/O error", {check, feed_error(io, "read", EIO)}, Remedy::stop},
       {"one that hides the files", {recorder, feed_error(io, "", EIO), no_segments}, Remedy::stop},
@@ -66,7 +66,7 @@ TEST(FeedFaults, EachHasItsRemedy) {
       {"another source", {recorder, feed_error(io, "different-source", EEXIST)}, Remedy::stop},
       {"another writer", {recorder, feed_error(locked)}, Remedy::stop},
       {"another exporter",
-       {exporter, feed_error(locked, exports::k_second_exporter)},
+       {exporter, feed_error(locked, database::k_second_exporter)},
        Remedy::stop},
       {"a missing permission", {exporter, feed_error(io, "open", EACCES)}, Remedy::stop},
       {"changed filters", {exporter, feed_error(invalid_argument)}, Remedy::stop},

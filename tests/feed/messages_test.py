@@ -11,7 +11,7 @@ import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SOURCES = """
-    src/feed/* src/record/**/* src/exports/database/* src/remote/remote_* src/remote/address_*
+    src/feed/* src/record/**/* src/database/**/* src/remote/remote_* src/remote/address_*
     src/io/* src/jss/codec/* src/jss/lexicon/* src/jss/read/* src/jss/state/* src/jss/write/*
     src/jss/commands/scan* src/jss/commands/*view* src/model/typed_tables.* src/model/continuity.*
     src/model/gap* src/store/follow.* src/store/change_feed.* tools/varve/cli/remote_session.*

@@ -15,7 +15,7 @@ namespace {
 // The recorder runs out of memory once the exporter is at work.
 class FeedThreads : public testing::Test,
                     protected serve::RecordWorld,
-                    protected exports::DatabaseObserver {
+                    protected database::DatabaseObserver {
  protected:
   FeedThreads() : RecordWorld(io::posix_file_system(), io::system_environment()) {}
 

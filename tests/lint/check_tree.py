@@ -34,6 +34,8 @@ NOT_INCLUDED = {
     **{folder: {"commands", "admin"}
        for folder in ("queue", "document", "log", "warm", "index", "lexicon")},
 }
+# The folders of src/database, from the bottom up. The files of that folder itself come last.
+DATABASE_FOLDERS = ["interface", "drivers", "schema", "rows", "gaps", "."]
 # Public headers that name a format, by their prefix: varve/tay.hpp, varve/tay_store.hpp...
 PUBLIC_BASE = {"result.hpp"}
 PUBLIC_IO = PUBLIC_BASE | {"file_system.hpp", "warning.hpp"}
@@ -47,6 +49,11 @@ def public_format(header):
         if re.fullmatch(rf"varve/{name}(_\w+)?\.hpp", header):
             return name
     return None
+
+
+def database_rank(parts):
+    """The position in DATABASE_FOLDERS of a path that begins with "database"."""
+    return DATABASE_FOLDERS.index(parts[1] if len(parts) > 2 else ".")
 
 
 def check_includes(path, text):
@@ -75,6 +82,9 @@ def check_includes(path, text):
         elif target == room and room in FORMATS:
             if header.split("/")[1] in NOT_INCLUDED.get(parts[2], ()):
                 yield f"{room}/{parts[2]} may not include {header}"
+        elif target == room == "database":
+            if database_rank(header.split("/")) > database_rank(parts[1:]):
+                yield f"{path.parent} may not include a higher folder: {header}"
         elif target in FORMATS and room not in FORMAT_USERS and path.name != "registry.cpp":
             yield f"only the registration table may include a format: {header}"
 
@@ -102,7 +112,7 @@ def check_neutrality(path, text):
         for name in FORMATS:
             if re.search(rf"\b{name}\b", code):
                 yield f"names the format {name}"
-    engines = {"store", "query", "encoders", "exports"}
+    engines = {"store", "query", "encoders", "exports", "database"}
     neutral = parts[0] == "tools" or (parts[0] == "src" and parts[1] in engines)
     if neutral and path.name != "registry.cpp":
         for name in FORMATS:

@@ -16,6 +16,7 @@ LAYERS = [
     {"encoders"},
     {"query"},
     {"exports"},
+    {"database"},
     {"explorer", "gateway", "mirror", "record", "serve"},
     {"feed"},
     {"absent"},

@@ -29,4 +29,5 @@ varve_module(verbs_job COLD
 varve_module(verbs_feed WARM
   FOLDERS verbs/export verbs/network
   USES base io model engine engine_files engine_repair encoders remote_common store store_repair
-       cli cli_streams exports feed http mirror query query_session record remote verbs_service)
+       cli cli_streams database exports feed http mirror query query_session record remote
+       verbs_service)

@@ -2,7 +2,7 @@
 // The readers of the archive's life: a database, `follow --table` and a dataset.
 #pragma once
 
-#include "exports/database/database.hpp"
+#include "database/drivers/database.hpp"
 #include "exports/dataset/part.hpp"
 #include "tests/life/archive/copies.hpp"
 #include "tests/support.hpp"
@@ -36,11 +36,11 @@ class LifeDatabase {
       life_.environment.set_now_ns(start_ns + 4'000'000);
       must(life_.disk.put(path, {}));  // for the lock next to it
       life_.disk.settle();
-      sql_ = must(exports::open_sqlite(life_.disk, path, "life_"));
+      sql_ = must(database::open_sqlite(life_.disk, path, "life_"));
       run("pragma synchronous = off");
       target_ = {"-o", path};
     } else {
-      sql_ = must(exports::open_postgres(url, "life_"));
+      sql_ = must(database::open_postgres(url, "life_"));
       run("drop schema public cascade");
       run("create schema public");
       target_ = {"--to", "postgres", "--url", url};
@@ -182,10 +182,10 @@ class LifeDatabase {
     bool exists = false;
   };
 
-  exports::Database::Texts run(const std::string& text) {
+  database::Database::Texts run(const std::string& text) {
     return must(sql_->run(text), text.c_str());
   }
-  exports::Database::Texts columns_of(const std::string& table) {
+  database::Database::Texts columns_of(const std::string& table) {
     return must(sql_->run(std::string(sql_->dialect().columns_of), {table}));
   }
   TableValues values(const Table& table) {
@@ -221,7 +221,7 @@ class LifeDatabase {
   ArchiveNow& now_;
   ProductLife& life_;
   ScratchDirectory scratch_;
-  std::unique_ptr<exports::Database> sql_;
+  std::unique_ptr<database::Database> sql_;
   Printed::Command target_;
   std::array<Table, 3> tables_{
       Table{"posts", "uri || ' ' || text", {"posts", now_.truth, k_life_posts}},

@@ -5,7 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "exports/database/export_database.hpp"
+#include "database/drivers/database.hpp"
+#include "database/export_database.hpp"
 #include "tests/life/archive/copies.hpp"
 #include "tests/support.hpp"
 
@@ -38,7 +39,7 @@ class FeedApplication {
     options.source.open.threads = options.source.scan.threads = 1;
     options.resync_wait = std::chrono::seconds(0);
     if (!url.empty()) {
-      sql_ = must(exports::open_postgres(url, "life_"));
+      sql_ = must(database::open_postgres(url, "life_"));
       run("drop schema public cascade");
       run("create schema public");
       return;
@@ -50,7 +51,7 @@ class FeedApplication {
     life_.environment.set_now_ns(start_ns + 4'000'000);
     must(life_.disk.put(options.sqlite_path, {}));  // for the lock next to it
     life_.disk.settle();
-    sql_ = must(exports::open_sqlite(life_.disk, options.sqlite_path, "life_"));
+    sql_ = must(database::open_sqlite(life_.disk, options.sqlite_path, "life_"));
     run("pragma synchronous = off");
   }
 
@@ -113,7 +114,7 @@ class FeedApplication {
     return out + "cursor: " + run("select cursor from varve_place").at(0) + '\n';
   }
 
-  exports::DatabaseOptions options;
+  database::DatabaseOptions options;
   bool resyncs_revive = true;  // the rows that it has deleted
   bool has_lost_recorders_note = false;
   std::set<std::pair<std::string, std::string>> lost_rows;  // of the archive: subject and value
@@ -162,10 +163,10 @@ class FeedApplication {
                            versions[first].value, versions[first].event + 1));
   }
 
-  exports::Database::Texts run(const std::string& text) {
+  database::Database::Texts run(const std::string& text) {
     return must(sql_->run(text), text.c_str());
   }
-  exports::Database::Texts tables() {
+  database::Database::Texts tables() {
     auto names = run(options.postgres_url.empty()
                          ? "select name from sqlite_master where type = 'table'"
                          : "select tablename from pg_tables where schemaname = 'public'");
@@ -186,7 +187,7 @@ class FeedApplication {
   ProductLife& life_;
   const Repositories& truth_;
   ScratchDirectory scratch_;
-  std::unique_ptr<exports::Database> sql_;
+  std::unique_ptr<database::Database> sql_;
   State state_;
   std::optional<State> saved_;
 };

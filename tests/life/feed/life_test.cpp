@@ -39,7 +39,7 @@ constexpr std::int64_t k_day_ns = 24 * 60 * k_minute_ns;
 // quiet too.
 enum class FeedKind : std::uint8_t { busy, quiet, with_history };
 
-class FeedLife final : public ProductLife, private exports::DatabaseObserver {
+class FeedLife final : public ProductLife, private database::DatabaseObserver {
  public:
   FeedLife(std::uint64_t seed, const std::string& url, FeedKind kind = FeedKind::busy,
            bool is_rebuilt = false)

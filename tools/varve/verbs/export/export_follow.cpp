@@ -9,7 +9,7 @@
 #include "base/interrupt.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
-#include "exports/database/export_database.hpp"
+#include "database/export_database.hpp"
 #include "exports/export.hpp"
 #include "http/monitor.hpp"
 #include "remote/remote_http.hpp"
@@ -24,7 +24,7 @@ namespace varve::cli {
 
 namespace {
 
-using exports::DatabaseCounters;
+using database::DatabaseCounters;
 
 constexpr std::string_view k_database_options =
     "follow to output url table columns lexicon prefix did partition idle-exit reconcile allow-gap "
@@ -55,7 +55,7 @@ constexpr DatabaseMetric k_database_metrics[] = {
     {"open_resyncs", "Accounts whose resync may be unfinished.", &DatabaseCounters::open_resyncs},
     {"last_seq", "The seq that the database has reached.", &DatabaseCounters::last_seq}};
 
-class DatabaseService final : public exports::DatabaseObserver {
+class DatabaseService final : public database::DatabaseObserver {
  public:
   DatabaseService(Session& session, const std::string& path, std::size_t max_findings)
       : session_(session), findings_(session, path, max_findings) {}
@@ -122,7 +122,7 @@ class DatabaseService final : public exports::DatabaseObserver {
   std::chrono::steady_clock::time_point shown_at_ = std::chrono::steady_clock::now();
 };
 
-Result<exports::DatabaseOptions> database_options(const Arguments& arguments) {
+Result<database::DatabaseOptions> database_options(const Arguments& arguments) {
   for (const auto& [name, values] : arguments.options) {
     if (!lists_word(k_database_options, name)) {
       return usage_error(
@@ -130,7 +130,7 @@ Result<exports::DatabaseOptions> database_options(const Arguments& arguments) {
                       name == "active-only" ? "; read the views, such as active_posts" : ""));
     }
   }
-  VARVE_ASSIGN(exports::DatabaseOptions options, table_options(arguments));
+  VARVE_ASSIGN(database::DatabaseOptions options, table_options(arguments));
   options.sqlite_path = arguments.value("output");
   options.postgres_url = arguments.value("url");
   const bool is_postgres = arguments.value("to") == "postgres" && !arguments.has("output");
@@ -163,16 +163,16 @@ Result<Target> await_archive(Session& session, const std::string& path, Database
 
 }  // namespace
 
-Result<exports::DatabaseOptions> table_options(const Arguments& arguments) {
-  exports::DatabaseOptions options;
+Result<database::DatabaseOptions> table_options(const Arguments& arguments) {
+  database::DatabaseOptions options;
   options.choice = table_choice(arguments);
   options.prefix = arguments.value("prefix");
   options.reconcile = arguments.has("reconcile");
   options.dry_run = arguments.has("dry-run");
   options.counts_lists = arguments.has("metrics");
-  options.trust = arguments.has("trust-archive")    ? exports::Trust::archive
-                  : arguments.has("trust-database") ? exports::Trust::database
-                                                    : exports::Trust::neither;
+  options.trust = arguments.has("trust-archive")    ? database::Trust::archive
+                  : arguments.has("trust-database") ? database::Trust::database
+                                                    : database::Trust::neither;
   if (arguments.has("trust-archive") && arguments.has("trust-database")) {
     return usage_error("pass either --trust-archive or --trust-database");
   }
@@ -219,7 +219,7 @@ std::string database_summary(const DatabaseCounters& counters) {
 }
 
 Result<int> follow_into_database(Session& session, const std::string& path) {
-  VARVE_ASSIGN(exports::DatabaseOptions options, database_options(session.arguments()));
+  VARVE_ASSIGN(database::DatabaseOptions options, database_options(session.arguments()));
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
   if (serve::is_remote(path)) {
     return usage_error("--follow needs a local archive; keep one with `varve record`");
@@ -241,8 +241,8 @@ Result<int> follow_into_database(Session& session, const std::string& path) {
                                options.source.open.options));
     VARVE_ASSIGN(options.source.scan, scan_request(session, target, Face::log));
     VARVE_ASSIGN(const Verdict verdict,
-                 exports::keep_database(*target.format, session.context().files, options, service,
-                                        service.counters));
+                 database::keep_database(*target.format, session.context().files, options, service,
+                                         service.counters));
     if (options.dry_run) {
       service.say("this was a dry run; nothing was changed");
       return exit_code(verdict);

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "cli/session.hpp"
-#include "exports/database/export_database.hpp"
+#include "database/export_database.hpp"
 #include "http/metrics.hpp"
 
 namespace varve::cli {
@@ -15,10 +15,10 @@ Result<int> follow_into_database(Session& session, const std::string& path);
 // `feed` runs the same exporter, and shares these three.
 
 // The options that say what the tables contain, without the database and the archive.
-Result<exports::DatabaseOptions> table_options(const Arguments& arguments);
+Result<database::DatabaseOptions> table_options(const Arguments& arguments);
 // `session` and `counters` outlive `metrics`.
-void add_database_metrics(const Session& session, const exports::DatabaseCounters& counters,
+void add_database_metrics(const Session& session, const database::DatabaseCounters& counters,
                           serve::Metrics& metrics);
-std::string database_summary(const exports::DatabaseCounters& counters);
+std::string database_summary(const database::DatabaseCounters& counters);
 
 }  // namespace varve::cli

@@ -31,7 +31,7 @@ namespace {
 using feed::FeedCounters;
 
 // Prints the exporter's messages between the recorder's, and adds it to the status.
-class FeedStatus final : public exports::DatabaseObserver, private RecordStatus::Companion {
+class FeedStatus final : public database::DatabaseObserver, private RecordStatus::Companion {
  public:
   FeedStatus(Session& session, const std::string& archive, const FeedCounters& counters)
       : session_(session),
@@ -67,7 +67,7 @@ class FeedStatus final : public exports::DatabaseObserver, private RecordStatus:
   }
 
   std::string text() const override {
-    const exports::DatabaseCounters& database = counters_.database;
+    const database::DatabaseCounters& database = counters_.database;
     const std::uint64_t gaps = counters_.open_gaps;
     return fmt::format(
         "; database {}{}",
@@ -174,7 +174,7 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
 }
 
 Json feed_report(const FeedCounters& counters, const std::string& url, const std::string& archive) {
-  const exports::DatabaseCounters& database = counters.database;
+  const database::DatabaseCounters& database = counters.database;
   Json report = Json::object();
   report.set("schema", "varve.feed/1")
       .set("record", counters.record.to_json(url, archive))
@@ -203,7 +203,7 @@ Result<int> keep_feed(Session& session) {
   options.record.tick = [&] {
     status.tick();
     // A feed that is refused at its start must not have been ready.
-    const exports::DatabaseCounters& database = counters.database;
+    const database::DatabaseCounters& database = counters.database;
     const serve::RecordCounters& record = counters.record;
     if (database.loading + database.transactions + database.retries != 0 ||
         counters.repairing + record.durable + record.caught_up + record.retries +

@@ -1,0 +1,374 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "database/database_feed.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include "base/ensure.hpp"
+#include "base/interrupt.hpp"
+#include "database/gaps/descriptions.hpp"
+#include "database/schema/table_binding.hpp"
+#include "exports/export_target.hpp"
+#include "model/table_names.hpp"
+
+namespace varve::database {
+
+namespace {
+
+// Without changes, the cursor is stored and the connection is tested this often.
+constexpr std::chrono::seconds k_quiet_commit_interval(5);
+// The recorder may be restarted with another filter at any time.
+constexpr std::chrono::seconds k_filter_check_interval(30);
+// The application's own tables are searched this often for the parents that records wait for.
+constexpr std::chrono::seconds k_parent_search_interval(1);
+// The application may empty varve_rejected, so only a count of its rows is right.
+constexpr std::chrono::seconds k_rejected_count_interval(15);
+// The recorder that has announced the last rows will probably announce the next ones.
+constexpr std::chrono::milliseconds k_least_wait_after_ring(250);
+
+class DatabaseFeed final : private store::FollowOutput, private FindingSink {
+ public:
+  DatabaseFeed(DatabaseSession& session, const model::Cursor& stored)
+      : session_(session), stored_(stored), reached_(stored) {}
+
+  Result<void> follow(io::FileSystem& files) {
+    warn_of_unrecorded_tables();
+    VARVE_ASSIGN(const auto unconfirmed, session_.writer.unconfirmed_accounts());
+    for (const std::string& did : unconfirmed) {
+      resyncs_[did] = DatabaseClock::now();
+    }
+    run_.counters.open_resyncs = std::ssize(resyncs_);
+    store::FollowRequest request = run_.options.source;
+    request.cursor = reached_;
+    request.allow_gap = true;  // interrupted() decides
+    request.convert = [this](const Batch& log, std::string&, FindingSink&) -> Result<void> {
+      if (state_ != State::following) {
+        return std::unexpected(reason_);
+      }
+      return run_.feed.decode(log, std::bind_front(&DatabaseFeed::take, this));
+    };
+    const auto followed = store::follow(run_.format, files, request, *this, *this);
+    if (state_ != State::following) {
+      return std::unexpected(reason_);
+    }
+    VARVE_TRY(followed);
+    parent_search_at_ = {};
+    if (missed_ != nullptr) {
+      missed_->end_at_complete_time(reached_);
+    }
+    const std::int64_t recent_us = io::system_environment().now_us() -
+                                   std::chrono::microseconds(run_.options.resync_wait).count();
+    if (ends_in_resync_ && !resyncs_.empty() && run_.options.resync_wait.count() != 0 &&
+        reached_.time_us > recent_us) {
+      run_.observer.warn(
+          "the archive ends in a recent resync, which may continue; a later run deletes "
+          "the rows that it did not send again, or pass --resync-wait 0");
+      VARVE_TRY(commit({}));
+    } else {
+      VARVE_TRY(commit(take_resyncs({})));
+    }
+    while (session_.writer.authors.finish()) {
+      sleep_interruptibly(base::k_interrupt_interval);
+      VARVE_TRY(session_.writer.authors.has_news() ? commit({}) : share_session());
+    }
+    return {};
+  }
+
+ private:
+  enum class State : std::uint8_t {
+    following,
+    stopping,  // at a gap or damage: it takes no more changes, but commits those before
+    failed,    // its transaction is open or lost, so it commits nothing more
+  };
+
+  // Leaves the state `following` if `done` has failed. True as long as the feed continues.
+  bool continues_after(Result<void> done, State otherwise) {
+    if (!done && state_ == State::following) {
+      reason_ = done.error();
+    }
+    state_ = done ? state_ : std::max(state_, otherwise);
+    return state_ == State::following;
+  }
+
+  // The feed has every collection, so a resync stays open while it restates records of other ones.
+  Result<void> take(const model::Change& change, const store::FeedRow& row) {
+    using Kind = model::Change::Kind;
+    if (missed_ != nullptr) {
+      missed_->see(change, row);
+      // The writer decides if it knows what was delivered. A resync needs each of its records,
+      // whichever way it arrives.
+      if (!session_.writer.delivered.exists() && !missed_->admits(change, row) &&
+          !resyncs_.contains(change.did)) {
+        ends_in_resync_ = false;
+        if (may_be_unchecked(change, row)) {
+          repeated_.add(change, row);
+        }
+        return {};
+      }
+    }
+    pending_.add(change, row);
+    if (session_.writer.delivered.exists() && (row.batch || change.kind == Kind::reset)) {
+      pending_.add_revision(change);
+    }
+    ends_in_resync_ = change.kind == Kind::reset || change.kind == Kind::restate;
+    if (ends_in_resync_) {
+      std::string scratch;
+      const std::string did(stored_key(change.did, scratch));
+      if (change.kind == Kind::reset || resyncs_.contains(did)) {
+        resyncs_[did] = DatabaseClock::now();
+      }
+    }
+    return {};
+  }
+
+  // A row has missed a new column or lexicon if the archive lacked its record at that time. Any
+  // other row stays as it is, with the values that the application has edited.
+  bool may_be_unchecked(const model::Change& fetched, const store::FeedRow& row) const {
+    const std::int64_t margin_us = run_.options.keeper->time_margin().count();
+    return std::max(fetched.indexed_at, INT64_MIN + margin_us) - margin_us <=
+           session_.unchecked_until_us[row.table];
+  }
+
+  Result<void> complete_stored_rows() {
+    for (const auto& [at, own] : repeated_.tables) {
+      const DatabaseLayout::Table& table = run_.layout.tables[at];
+      std::vector<SqlRow> rows;
+      for (const auto& [uri, found] : own.puts) {
+        rows.push_back({found.batch.get(), found.row});
+      }
+      VARVE_ASSIGN(const auto cids, session_.writer.stored_cids(table, rows, false));
+      std::erase_if(rows, [&](const SqlRow& one) {
+        const auto stored = cids.find(one.key());
+        return stored == cids.end() || stored->second != table.cid_of(one) || !table.keeps(one);
+      });
+      VARVE_TRY(session_.writer.put(table, rows, DatabaseWriter::Put::complete));
+    }
+    return {};
+  }
+
+  // Forgets and returns the accounts that have restated nothing for so long.
+  Database::Texts take_resyncs(DatabaseClock::duration quiet) {
+    Database::Texts ended;
+    // Only a complete listing removes rows, and a recorder that lags may yet bring the rest.
+    if (missed_ != nullptr && !run_.options.keeper->complete_us()) {
+      return ended;
+    }
+    const auto limit = DatabaseClock::now() - quiet;
+    std::erase_if(resyncs_, [&](const auto& resync) {
+      const bool has_ended = resync.second <= limit &&
+                             (missed_ == nullptr || !missed_->interrupts_resync(resync.first));
+      if (has_ended) {
+        ended.push_back(resync.first);
+      }
+      return has_ended;
+    });
+    return ended;
+  }
+
+  void warn_of_unrecorded_tables() {
+    filter_checked_at_ = DatabaseClock::now();
+    if (missed_ != nullptr) {
+      return;  // check_recorded() has asked the keeper
+    }
+    std::vector<std::string> warnings = run_.feed.unrecorded_tables();
+    for (const std::string& warning : warnings) {
+      if (std::ranges::count(run_.unrecorded, warning) == 0) {
+        run_.observer.warn(warning);
+      }
+    }
+    run_.unrecorded = std::move(warnings);
+  }
+
+  bool has_news_of_gaps() const {
+    return session_.gaps.has_news() || (missed_ != nullptr && missed_->has_news(reached_));
+  }
+
+  // A pooler that is paused makes this wait.
+  Result<void> share_session() {
+    run_.counters.writing_since = DatabaseClock::now();
+    VARVE_TRY(session_.database.share_session());
+    run_.counters.writing_since = DatabaseClock::time_point();
+    return {};
+  }
+
+  Result<void> commit(const Database::Texts& ended_resyncs) {
+    VARVE_ENSURE(state_ != State::failed);
+    Database& database = session_.database;
+    run_.counters.writing_since = DatabaseClock::now();
+    VARVE_TRY(database.begin());
+    VARVE_ASSIGN(
+        const auto moved,
+        database.run(fmt::format("update {0} set cursor = $1 where cursor = $2 and "
+                                 "layout = 1 and cast({1} as text) = $3 returning {1}",
+                                 run_.layout.own("varve_place"), database.dialect().row_version),
+                     {reached_.text(), stored_.text(), session_.place_version}));
+    if (moved.empty()) {
+      VARVE_ASSIGN(const auto layouts,
+                   database.run("select layout from " + run_.layout.own("varve_place")));
+      if (layouts == Database::Texts{"0"}) {
+        return fail(ErrorCode::locked, k_new_names, "the tables or their columns were renamed");
+      }
+      return fail(ErrorCode::locked, "cursor",
+                  "the database's cursor has changed, as by a restore");
+    }
+    session_.place_version = moved.front();
+    VARVE_TRY(session_.writer.begin());
+    VARVE_TRY(session_.writer.apply(pending_));
+    VARVE_TRY(complete_stored_rows());
+    VARVE_TRY(session_.writer.sweep(ended_resyncs));
+    if (DatabaseClock::now() >= parent_search_at_) {
+      VARVE_TRY(session_.writer.retry(WaitingRecords::Search::next_keys));
+      parent_search_at_ = DatabaseClock::now() + k_parent_search_interval;
+    }
+    if (committed_at_ - rejected_counted_at_ >= k_rejected_count_interval) {
+      VARVE_TRY(session_.count_rejected());
+      rejected_counted_at_ = committed_at_;
+    }
+    VARVE_TRY(session_.commit(reached_));
+    report_health();
+    stored_ = reached_;
+    repeated_ = {};
+    committed_at_ = DatabaseClock::now();
+    if (pending_.count != 0) {
+      run_.rejections.fatal.clear();
+    }
+    run_.counters.changes += static_cast<std::int64_t>(std::exchange(pending_, {}).count);
+    run_.counters.open_resyncs = std::ssize(resyncs_);
+    return {};
+  }
+
+  void report_health() {
+    using enum DatabaseCounters::Health;
+    run_.counters.health = run_.rejections.blocks_a_table() ? rejecting : writing;
+    run_.counters.writing_since = DatabaseClock::time_point();
+  }
+
+  Result<bool> write(std::string_view) override { return true; }
+
+  Result<bool> reached(const model::Cursor& cursor) override {
+    if (state_ != State::following) {
+      return false;
+    }
+    reached_ = cursor;
+    const bool is_full = pending_.is_full() || repeated_.is_full();
+    return continues_after(share_session(), State::failed) &&
+           (!is_full || continues_after(commit({}), State::failed));
+  }
+
+  bool flush() override {
+    if (state_ == State::failed) {
+      return false;
+    }
+    if (pending_.count != 0 || repeated_.count != 0 || has_news_of_gaps() ||
+        reached_.segment != stored_.segment) {
+      return continues_after(commit({}), State::failed);
+    }
+    report_health();
+    return state_ == State::following;
+  }
+
+  bool wait(std::chrono::milliseconds time) override {
+    // The time since the last poll began does not count: its rows have not been read yet.
+    const auto now = DatabaseClock::now();
+    const Database::Texts ended = take_resyncs(run_.options.resync_wait + (now - polled_at_));
+    if (missed_ != nullptr) {
+      missed_->end_at_complete_time(reached_);
+    }
+    const bool is_due = !ended.empty() || has_news_of_gaps() ||
+                        session_.writer.authors.has_news() ||
+                        now - committed_at_ >= k_quiet_commit_interval;
+    if ((is_due && !continues_after(commit(ended), State::failed)) ||
+        !continues_after(share_session(), State::failed)) {
+      return false;
+    }
+    session_.report_invalid_if_due();
+    if (now - filter_checked_at_ >= k_filter_check_interval) {
+      warn_of_unrecorded_tables();
+      remember_losses(session_, reached_);
+    }
+    has_rung_ = sleep_interruptibly(has_rung_ ? std::max(time, k_least_wait_after_ring) : time,
+                                    run_.options.new_rows);
+    polled_at_ = DatabaseClock::now();
+    return true;
+  }
+
+  void interrupted(const model::Continuity& how) override {
+    if (state_ == State::following) {
+      continues_after(session_.pass(how), State::stopping);
+    }
+  }
+
+  Result<void> listed(const model::LogGap& gap, StoreView& view) override {
+    if (session_.gaps.state_of(gap) != GapState::unknown) {
+      return {};
+    }
+    // A gap behind the cursor can also come from a restore, after the database had its changes.
+    VARVE_ASSIGN(const model::GapPlace place, model::place_gap(gap, run_.format, view));
+    if (missed_ != nullptr) {
+      // A poll can read past a source's gap before it sees the list, so the cursor shows nothing.
+      const auto read_us = gap.source.empty() || !place.since_us ? missed_->read_us()
+                                                                 : session_.gaps.ahead_until_us();
+      session_.gaps.note(gap, session_.miss(gap, place, read_us.value_or(INT64_MIN)));
+      return {};
+    }
+    // A gap of no duration stands for the lost rows of a refetch, which the database may have had.
+    const bool has_extent = gap.first || (gap.since_us && gap.since_us != gap.until_us);
+    const bool is_ahead = has_extent && place.after >= reached_.last &&
+                          place.since_us >= session_.gaps.ahead_until_us();
+    VARVE_ASSIGN(const bool is_recorded, has_events_of(gap, run_.format, view));
+    session_.gaps.note(gap, is_ahead && !is_recorded ? GapState::missed : GapState::kept);
+    session_.warn_of_gap(describe_listed_gap(gap),
+                         "; `varve record --refetch gaps` can repair them");
+    return {};
+  }
+
+  void add(Finding finding) override {
+    if (finding.code != model::k_recorded_gap) {  // listed() and interrupted() report those
+      continues_after(session_.pass(std::move(finding), true), State::stopping);
+    }
+  }
+
+  DatabaseSession& session_;
+  DatabaseRun& run_ = session_.run;
+  MissedTimes* const missed_ = session_.missed ? &*session_.missed : nullptr;
+  State state_ = State::following;
+  Error reason_;  // why it left the state `following`
+  model::Cursor stored_;
+  model::Cursor reached_;  // after `pending_` and the news of the gaps
+  PendingChanges pending_;
+  PendingChanges repeated_;  // fetched records whose stored rows may be unchecked
+  // When each last restated a record.
+  std::map<std::string, DatabaseClock::time_point, std::less<>> resyncs_;
+  DatabaseClock::time_point filter_checked_at_;
+  DatabaseClock::time_point committed_at_ = DatabaseClock::now();
+  DatabaseClock::time_point rejected_counted_at_ = committed_at_;
+  DatabaseClock::time_point polled_at_ = DatabaseClock::now();
+  DatabaseClock::time_point parent_search_at_;
+  bool has_rung_ = false;       // during the last wait
+  bool ends_in_resync_ = true;  // until a change shows otherwise
+};
+
+}  // namespace
+
+Result<void> follow_changes(DatabaseSession& session, const model::Cursor& stored,
+                            io::FileSystem& files) {
+  return DatabaseFeed(session, stored).follow(files);
+}
+
+bool sleep_interruptibly(std::chrono::milliseconds time, base::Doorbell* bell) {
+  for (; time.count() > 0; time -= base::k_interrupt_interval) {
+    base::interruption_point();
+    const auto step = std::min(time, base::k_interrupt_interval);
+    if (bell == nullptr) {
+      std::this_thread::sleep_for(step);
+    } else if (bell->wait_for(step)) {
+      return true;
+    }
+  }
+  return false;
+}
+
+}  // namespace varve::database

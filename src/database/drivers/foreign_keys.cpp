@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "database/drivers/foreign_keys.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <sstream>
+
+#include "base/in_quotes.hpp"
+
+namespace varve::database {
+
+std::string ForeignKey::target() const {
+  return fmt::format("{} ({}) for {} ({})", parent, fmt::join(parent_columns, ", "), child,
+                     fmt::join(child_columns, ", "));
+}
+
+std::string ForeignKey::value_of(std::string_view alias,
+                                 const std::vector<std::string>& columns) const {
+  std::vector<std::string> values;
+  for (const std::string& column : columns) {
+    const std::string value = fmt::format("{}.{}", alias, base::in_quotes(column));
+    // A cast would keep SQLite from using the index.
+    values.push_back(is_text ? value : fmt::format("cast({} as text)", value));
+  }
+  return fmt::to_string(fmt::join(values, " || ', ' || "));
+}
+
+Result<std::vector<ForeignKey>> read_foreign_keys(Database& database) {
+  VARVE_ASSIGN(const auto rows, database.run(std::string(database.dialect().foreign_keys)));
+  std::vector<ForeignKey> keys;
+  for (const std::string& row : rows) {
+    std::istringstream fields(row);
+    const auto next = [&fields] {
+      std::string field;
+      std::getline(fields, field, '\x1f');
+      return field;
+    };
+    const ForeignKey key{next(), next(), next(), next()};
+    if (keys.empty() || keys.back().child != key.child || keys.back().name != key.name) {
+      keys.push_back(key);
+    }
+    keys.back().child_columns.push_back(next());
+    keys.back().parent_columns.push_back(next());
+    keys.back().is_text &= next() == "1";
+  }
+  return keys;
+}
+
+}  // namespace varve::database

@@ -1,0 +1,519 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Rows travel by binary COPY: a bulk load straight into its table, and an upsert through a
+// temporary one.
+//
+// The lock, the settings and the temporary tables belong to a session, which a pooler in
+// transaction mode gives to another client after each commit. Behind a pooler, each transaction
+// therefore starts the next one as it ends. The pooler then keeps the session for this client, and
+// closes it with it.
+//
+// But a pooler can pause, and the server publishes the counts that start autovacuum, only outside a
+// transaction. So every two seconds the exporter cleans the session, leaves it and takes one again.
+// An exporter that gets the lock in that moment finds its owner waiting, and gives way. If both
+// ever proceed, SqlDialect::row_version fails the commit of the one that is out of date.
+#include <fmt/format.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <chrono>
+#include <cstdlib>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <thread>
+#include <utility>
+
+#include "base/checksum.hpp"
+#include "base/in_quotes.hpp"
+#include "base/interrupt.hpp"
+#include "base/words.hpp"
+#include "database/drivers/foreign_keys.hpp"
+#include "database/drivers/postgres_catalog.hpp"
+#include "database/drivers/postgres_copy.hpp"
+#include "database/drivers/postgres_library.hpp"
+
+namespace varve::database {
+
+namespace {
+
+constexpr std::array<std::string_view, 7> k_postgres_types{
+    "text", "text", "bigint", "boolean", "timestamptz", "text[]", "jsonb"};
+constexpr SqlDialect k_postgres_dialect{
+    .types = k_postgres_types,
+    .is_key = "= any($1::text[])",
+    .differs = "is distinct from",
+    .create_view = "create or replace view",
+    .any_length = "using hash",
+    .parameter = "${0}::{1}",
+    .foreign_keys = k_postgres_foreign_keys,
+    .add_key = "alter table {0} add constraint {1} primary key (uri)",
+    .columns_of =
+        "select attname from pg_attribute where attnum > 0 and not attisdropped and "
+        "attrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1)) order by "
+        "attnum",
+    // A start asks this many times for each table, and the view pg_indexes is slow to plan.
+    .indexes_of =
+        "select relname from pg_index join pg_class on oid = indexrelid where "
+        "indrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
+    .indexed_columns =
+        "select attname from pg_index join pg_attribute on attrelid = indrelid and "
+        "attnum = indkey[0] where indisvalid and indpred is null and "
+        "indrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
+    .table_of_index =
+        "select tablename from pg_indexes where schemaname = current_schema and indexname = $1",
+    .has_index =
+        "select 1 where to_regclass(quote_ident(current_schema) || '.' || quote_ident($1)) "
+        "is not null",
+    .has_type =
+        "select 1 from pg_attribute where attname = $2::text and atttypid = $3::text::regtype and "
+        "attrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
+    .time_of = "timestamptz 'epoch' + interval '1 microsecond' * {0}",
+    .schemas_with =
+        "select schemaname from pg_indexes where schemaname <> current_schema and indexname = $1",
+    .lacks_identity =
+        "select 1 from pg_class where relreplident = 'd' and pg_has_role(relowner, 'usage') and "
+        "oid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
+    .row_version = "xmin::text",
+    .changes_lock_readers = true,
+    .replaces_views = true};
+
+// SQLSTATEs and their classes. The first are about connections, locks and resources, and the second
+// about the schema or the server. Any other is blamed on a row, since a trigger can invent its own.
+constexpr std::string_view k_passing_states = "08 25 40 53 55P03 57 58";
+constexpr std::string_view k_lasting_states = "0A 28 2B 2F005 39P01 3B 3D 3F 42 55 F0 XX";
+constexpr std::string_view k_foreign_key_state = "23503";
+constexpr std::string_view k_no_privilege_state = "42501";
+constexpr std::string_view k_disk_full_state = "53100";
+constexpr std::string_view k_setting_exceeded_state = "53400";  // such as temp_file_limit
+
+// A statement that waits for a lock holds up the application's, so it is retried instead. The
+// keepalives end the session of an exporter that has vanished, and with it the advisory lock. A
+// first load would exceed transaction_timeout, which only PostgreSQL 17 and later have.
+constexpr std::string_view k_apply_settings =
+    "select set_config(name, value, {}) from (values ('client_min_messages', 'error'), "
+    "('lock_timeout', '3s'), ('statement_timeout', '0'), ('transaction_timeout', '0'), "
+    "('idle_in_transaction_session_timeout', '0'), ('tcp_keepalives_idle', '30'), "
+    "('tcp_keepalives_interval', '10'), ('tcp_keepalives_count', '3')) wanted (name, value) "
+    "where current_setting(name, true) is not null";
+// For how long the exporter keeps a pooler's session.
+constexpr std::chrono::seconds k_session_lease{2};
+
+class PostgresDatabase final : public Database {
+ public:
+  explicit PostgresDatabase(const PostgresLibrary& pq) : pq_(pq), connection_(nullptr, pq.finish) {}
+
+  Result<void> open(const std::string& url, const std::string& prefix, Access access) {
+    url_ = url;
+    prefix_ = prefix;
+    access_ = access;
+    VARVE_TRY(connect());
+    if (access == Access::reader) {
+      return {};
+    }
+    // A pooler invents the process id that the client sees. Chains need PostgreSQL 12.
+    VARVE_ASSIGN(const Texts pid, run("select pg_backend_pid() where "
+                                      "current_setting('server_version_num')::int >= 120000",
+                                      {}));
+    is_pooled_ = !pid.empty() && pid[0] != std::to_string(pq_.backend_pid(connection_.get()));
+    VARVE_TRY(take_session());
+    VARVE_ASSIGN(const Texts was_free, run(lock_call("pg_try_advisory_lock"), {prefix_}));
+    if (was_free == Texts{"t"}) {
+      return {};
+    }
+    VARVE_TRY(await_lock(k_second_exporter));
+    return yield_to_owner();
+  }
+
+  const SqlDialect& dialect() const override { return k_postgres_dialect; }
+  std::uint64_t take_replaced() override { return std::exchange(encoder_.replaced, 0); }
+
+  Result<void> begin() override {
+    VARVE_TRY(run(is_pooled_ ? "commit" : k_begin, {}));
+    foreign_keys_.reset();
+    // A deferred constraint would otherwise fail the commit, where no row can be blamed.
+    VARVE_TRY(run("set constraints all immediate", {}));
+    return {};
+  }
+
+  Result<void> share_session() override {
+    if (!is_pooled_ || std::chrono::steady_clock::now() - taken_at_ < k_session_lease) {
+      return {};
+    }
+    dead_rows_.clear();
+    VARVE_TRY(send("discard temp", {}));
+    VARVE_TRY(send(lock_call("pg_advisory_unlock"), {prefix_}));
+    VARVE_TRY(send("commit", {}));
+    VARVE_TRY(take_session());
+    VARVE_TRY(await_lock("lock"));  // the other exporter may yet give way or end
+    return release_snapshot();
+  }
+
+  Result<Texts> run(const std::string& text, const Texts& parameters) override {
+    if (std::exchange(copying_, false)) {
+      VARVE_TRY(put(k_copy_end));
+      pq_.put_copy_end(connection_.get(), nullptr);
+      VARVE_TRY(results());
+    }
+    if (!is_pooled_ || (text != "commit" && text != "rollback")) {
+      return changes_rows(text) ? name_trigger(send(text, parameters)) : send(text, parameters);
+    }
+    VARVE_TRY(send(text + " and chain", {}));
+    VARVE_TRY(apply_settings());
+    VARVE_TRY(release_snapshot());
+    return Texts();
+  }
+
+  Result<Texts> for_keys(const std::string& text, std::span<const std::string> keys) override {
+    return keys.empty() ? Texts() : run(text, {std::string(encoder_.array(keys))});
+  }
+
+  Result<Texts> for_row(const std::string& text, const SqlTable& table,
+                        const SqlRow& row) override {
+    violation_.reset();
+    return name_trigger(send_values(text, encoder_.parameters(table, row)));
+  }
+
+  Result<std::optional<MissingParent>> missing_parent() override {
+    if (!violation_) {
+      return std::nullopt;
+    }
+    if (!foreign_keys_) {
+      VARVE_ASSIGN(foreign_keys_, read_foreign_keys(*this));
+    }
+    return violation_->find_missing_parent(*this, *foreign_keys_);
+  }
+
+  Result<bool> is_observed(std::span<const std::string> tables) override {
+    VARVE_ASSIGN(const Texts observers, for_keys(std::string(k_postgres_observers), tables));
+    return !observers.empty();
+  }
+
+  Result<void> leave_out_unchanged(const SqlTable& table, std::vector<SqlRow>& rows,
+                                   const std::string& differs) override {
+    VARVE_ASSIGN(const Texts keys,
+                 use_staged(table, rows, "select excluded." + table.columns[0].name, differs, ""));
+    const std::set<std::string> changed(keys.begin(), keys.end());
+    std::erase_if(rows, [&](const SqlRow& one) { return !changed.contains(one.key()); });
+    return {};
+  }
+
+  Result<void> insert(const SqlTable& table, std::span<const SqlRow> rows,
+                      const SqlConflict& conflict) override {
+    if (conflict.clause.empty()) {
+      return copy(base::in_quotes(table.name), table, rows);
+    }
+    VARVE_TRY(use_staged(table, rows,
+                         fmt::format("insert into {} as t ({}) select *",
+                                     base::in_quotes(table.name), table.column_list()),
+                         conflict.differs, conflict.clause));
+    return {};
+  }
+
+ private:
+  // Runs "`start` from ROWS excluded `end`" for those of the rows that are new or differ.
+  Result<Texts> use_staged(const SqlTable& table, std::span<const SqlRow> rows,
+                           const std::string& start, const std::string& differs,
+                           const std::string& end) {
+    const std::string staging =
+        fmt::format("pg_temp.varve_{:x}", base::xxh3_64(base::as_bytes(table.name)));
+    std::string columns;
+    for (const SqlColumn& column : table.columns) {
+      columns += fmt::format("{}{} {}", columns.empty() ? "" : ", ", base::in_quotes(column.name),
+                             dialect().type(column.type));
+    }
+    VARVE_TRY(
+        run(fmt::format("create temporary table if not exists {} ({})", staging, columns), {}));
+    VARVE_TRY(copy(staging, table, rows));
+    // A scalar subquery always uses the key's index. A join might scan the table for each batch.
+    const std::string filter =
+        differs.empty()
+            ? ""
+            : fmt::format("where (select {0} from {1} t where t.{2} = excluded.{2}) is not false",
+                          differs, base::in_quotes(table.name), table.columns[0].name);
+    VARVE_ASSIGN(Texts found, run(fmt::format("with staged as (delete from {} returning *) "
+                                              "{} from staged excluded {} {}",
+                                              staging, start, filter, end),
+                                  {}));
+    // Nothing vacuums a temporary table, and truncating it each time would bloat the catalogue.
+    constexpr std::size_t k_max_dead_rows = 10'000;
+    if (std::size_t& dead = dead_rows_[staging]; (dead += rows.size()) > k_max_dead_rows) {
+      dead = 0;
+      VARVE_TRY(run("truncate " + staging, {}));
+    }
+    return found;
+  }
+
+  // An error with a context has failed the transaction, which ends here. The catalogue then shows
+  // whether that context has a trigger's function.
+  Result<Texts> name_trigger(Result<Texts> done) {
+    if (done || failure_of(done.error()) != Failure::lasting || context_.empty()) {
+      return done;
+    }
+    const std::string context = context_;
+    VARVE_TRY(run("rollback", {}));
+    VARVE_ASSIGN(const std::string triggers, find_triggers_in(*this, context));
+    if (!triggers.empty()) {
+      blame_trigger(done.error(), triggers);
+    }
+    return done;
+  }
+
+  using Owned = std::unique_ptr<void, void (*)(void*)>;
+  static constexpr const char* k_shown_as = "PostgreSQL";
+  static constexpr std::chrono::seconds k_ping_interval{30};
+  static constexpr const char* k_begin = "begin isolation level read committed";
+
+  Result<Texts> send(const std::string& statement, const Texts& parameters) {
+    return send_values(statement, {parameters.begin(), parameters.end()});
+  }
+
+  // A view without data is null.
+  Result<Texts> send_values(const std::string& statement,
+                            const std::vector<std::string_view>& parameters) {
+    std::vector<const char*> values;
+    std::vector<int> lengths;
+    for (const std::string_view parameter : parameters) {
+      values.push_back(parameter.data());
+      lengths.push_back(static_cast<int>(parameter.size()));
+    }
+    const std::vector<int> binary(values.size(), 1);
+    if (pq_.send(connection_.get(), statement.c_str(), static_cast<int>(values.size()), nullptr,
+                 values.data(), lengths.data(), binary.data(), 0) == 0) {
+      return connection_error();
+    }
+    return results();
+  }
+
+  // Behind a pooler they end with the transaction, so they reach no other client.
+  Result<void> apply_settings() {
+    VARVE_TRY(send(fmt::format(k_apply_settings, is_pooled_), {}));
+    return {};
+  }
+
+  // In an open transaction, the last query keeps its snapshot until the next statement, and so
+  // holds back a vacuum. A `set` takes none.
+  Result<void> release_snapshot() {
+    VARVE_TRY(send("set local client_min_messages = error", {}));
+    return {};
+  }
+
+  Result<void> take_session() {
+    if (is_pooled_) {
+      VARVE_TRY(send(k_begin, {}));
+    }
+    taken_at_ = std::chrono::steady_clock::now();
+    return apply_settings();
+  }
+
+  static std::string lock_call(std::string_view function) {
+    return fmt::format("select {}(hashtext('varve'), hashtext(current_schema || '.' || $1))",
+                       function);
+  }
+
+  std::unexpected<Error> other_exporter(const char* reason) const {
+    return fail(ErrorCode::locked, reason,
+                std::string(second_exporter_text(access_)) +
+                    (is_pooled_ ? ", or the connection pooler has kept the lock of an earlier "
+                                  "one; in that case, restart the pooler"
+                                : ""),
+                k_shown_as);
+  }
+
+  // `reason`: that of the error if the lock stays taken.
+  Result<void> await_lock(const char* reason) {
+    const auto locked = send(lock_call("pg_advisory_lock"), {prefix_});
+    if (!locked && locked.error().reason == "55P03") {
+      return other_exporter(reason);
+    }
+    VARVE_TRY(locked);
+    return {};
+  }
+
+  // After a wait for the lock, whose owner has either ended or is about to ask for it again.
+  Result<void> yield_to_owner() {
+    const auto deadline = std::chrono::steady_clock::now() + k_session_lease;
+    while (std::chrono::steady_clock::now() < deadline) {
+      VARVE_ASSIGN(const Texts waiting,
+                   send("select 1 from pg_locks own join pg_locks other using (locktype, database, "
+                        "classid, objid, objsubid) where locktype = 'advisory' and "
+                        "own.pid = pg_backend_pid() and not other.granted",
+                        {}));
+      if (!waiting.empty()) {
+        return other_exporter(k_second_exporter);
+      }
+      base::interruption_point();
+      std::this_thread::sleep_for(base::k_interrupt_interval);
+    }
+    return {};
+  }
+
+  Result<void> connect() {
+    // The address overrides the settings before it. An empty value leaves one to libpq.
+    const char* const timeout_s = std::getenv("PGCONNECT_TIMEOUT") == nullptr ? "10" : "";
+    // A vanished host is noticed after 30 s: by keepalives while waiting for an answer, and while
+    // sending by a setting that libpq has had since version 12.
+    const char* const unacknowledged_ms = pq_.version() >= 120'000 ? "30000" : "";
+    const std::array<const char*, 9> names{"fallback_application_name",
+                                           "connect_timeout",
+                                           "keepalives_idle",
+                                           "keepalives_interval",
+                                           "keepalives_count",
+                                           "tcp_user_timeout",
+                                           "dbname",
+                                           "client_encoding",
+                                           nullptr};
+    const std::array<const char*, 9> values{"varve",           timeout_s,    "15",   "5",    "3",
+                                            unacknowledged_ms, url_.c_str(), "UTF8", nullptr};
+    ping_ = [this, names, values] { return pq_.ping(names.data(), values.data(), 1); };
+    // A server that is up and still refuses has a reason that waiting does not remove. It may have
+    // started just after the first attempt.
+    for (int attempt = 0; attempt < 2; ++attempt) {
+      connection_.reset(pq_.connect(names.data(), values.data(), 1));
+      if (pq_.status(connection_.get()) == PostgresLibrary::k_connected) {
+        return {};
+      }
+      const int answer = ping_();
+      if (answer == PostgresLibrary::k_bad_address) {  // libpq's message would quote it
+        return fail(ErrorCode::invalid_argument, "url",
+                    std::string(access_ == Access::exporter ? "--url" : "-o") +
+                        ": libpq rejects the address or one of its settings; expected "
+                        "postgresql://[USER@][HOST][:PORT]/DATABASE[?SETTING=VALUE]");
+      }
+      if (answer != PostgresLibrary::k_accepts) {
+        return connection_error();
+      }
+    }
+    auto refusal = connection_error();
+    refusal.error().code = ErrorCode::io;
+    return refusal;
+  }
+
+  // The COPY stays open until the next run(), so that the server works while rows are prepared.
+  Result<void> copy(const std::string& target, const SqlTable& table,
+                    std::span<const SqlRow> rows) {
+    if (!copying_) {
+      VARVE_TRY(run(
+          fmt::format("copy {} ({}) from stdin (format binary)", target, table.column_list()), {}));
+      copying_ = true;
+      VARVE_TRY(put(k_copy_start));
+    }
+    return put(encoder_.rows(table, rows));
+  }
+
+  Result<void> put(std::string_view data) {
+    constexpr std::size_t k_piece_bytes = 64 << 10;
+    for (std::size_t at = 0; at < data.size(); at += k_piece_bytes) {
+      const auto size = static_cast<int>(std::min(k_piece_bytes, data.size() - at));
+      if (pq_.put_copy_data(connection_.get(), &data[at], size) != 1) {
+        return connection_error();
+      }
+    }
+    return {};
+  }
+
+  Result<Texts> results() {
+    Result<Texts> found;
+    auto heard_at = std::chrono::steady_clock::now();
+    for (;;) {
+      while (pq_.is_busy(connection_.get()) != 0) {
+        base::interruption_point();
+        // A proxy answers the keepalives for a server that has vanished.
+        if (std::chrono::steady_clock::now() - heard_at > k_ping_interval) {
+          if (ping_() == PostgresLibrary::k_no_response &&
+              ping_() == PostgresLibrary::k_no_response) {
+            return fail(ErrorCode::locked, "connection", "the server does not respond", k_shown_as);
+          }
+          heard_at = std::chrono::steady_clock::now();
+        }
+        pollfd readable{pq_.socket(connection_.get()), POLLIN, 0};
+        ::poll(&readable, 1, static_cast<int>(base::k_interrupt_interval.count()));
+        if (pq_.consume_input(connection_.get()) == 0) {
+          return connection_error();
+        }
+      }
+      const Owned result(pq_.get_result(connection_.get()), pq_.clear);
+      if (!result || pq_.result_status(result.get()) == PostgresLibrary::k_copy_in) {
+        return found;
+      }
+      if (pq_.result_status(result.get()) > PostgresLibrary::k_copy_in) {
+        found = statement_error(result.get());
+      }
+      for (int row = 0; found && row < pq_.row_count(result.get()); ++row) {
+        found->emplace_back(pq_.value(result.get(), row, 0));
+      }
+    }
+  }
+
+  std::unexpected<Error> connection_error() const {
+    const std::string text = pq_.error_message(connection_.get());
+    return fail(ErrorCode::locked, "connection", text.substr(0, text.find('\n')), k_shown_as);
+  }
+
+  std::unexpected<Error> statement_error(PostgresLibrary::Handle result) {
+    const char* const state = pq_.error_field(result, 'C');
+    const char* const message = pq_.error_field(result, 'M');
+    if (state == nullptr || message == nullptr) {
+      return connection_error();
+    }
+    const auto field = [&](char code) {
+      const char* const text = pq_.error_field(result, code);
+      return std::string(text != nullptr ? text : "");
+    };
+    context_ = field('W');
+    if (state == k_foreign_key_state) {
+      violation_ = {field('t'), field('n'), field('D')};
+    }
+    const auto is_among = [code = std::string_view(state)](std::string_view states) {
+      return base::lists_word(states, code) || base::lists_word(states, code.substr(0, 2));
+    };
+    if (state == k_disk_full_state) {
+      return fail(ErrorCode::io, k_database_full, message, k_shown_as);
+    }
+    if (state == k_setting_exceeded_state) {
+      return fail(ErrorCode::io, state,
+                  std::string(message) + "; raise that setting for the exporter's role",
+                  k_shown_as);
+    }
+    const bool passes = is_among(k_passing_states);
+    auto failure =
+        fail(passes ? ErrorCode::locked : ErrorCode::io,
+             passes || is_among(k_lasting_states) ? state : k_rejected_row, message, k_shown_as);
+    failure.error().system_errno = state == k_no_privilege_state ? EACCES : 0;
+    return failure;
+  }
+
+  const PostgresLibrary& pq_;
+  std::string url_;
+  std::string prefix_;
+  Access access_ = Access::exporter;
+  std::function<int()> ping_;
+  Owned connection_;
+  PostgresEncoder encoder_;
+  bool copying_ = false;
+  bool is_pooled_ = false;
+  std::chrono::steady_clock::time_point taken_at_;       // the session
+  std::map<std::string, std::size_t> dead_rows_;         // by temporary table
+  std::string context_;                                  // the calls that led to the last error
+  std::optional<PostgresViolation> violation_;           // of the last for_row()
+  std::optional<std::vector<ForeignKey>> foreign_keys_;  // as of this transaction
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Database>> open_postgres(const std::string& url, const std::string& prefix,
+                                                Access access) {
+  const PostgresLibrary* const pq = PostgresLibrary::get();
+  if (pq == nullptr) {
+    return fail(ErrorCode::unsupported, "libpq",
+                std::string(access == Access::exporter ? "--to postgres" : "PostgreSQL") +
+                    " needs libpq.so.5; install it (on Debian and Ubuntu: libpq5)");
+  }
+  auto database = std::make_unique<PostgresDatabase>(*pq);
+  VARVE_TRY(database->open(url, prefix, access));
+  return database;
+}
+
+}  // namespace varve::database

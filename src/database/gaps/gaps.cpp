@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "database/gaps/gaps.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "base/checksum.hpp"
+#include "base/json_writer.hpp"
+#include "base/whole_number.hpp"
+#include "base/words.hpp"
+
+namespace varve::database {
+
+namespace {
+
+constexpr std::array<std::string_view, 3> k_gap_states{"unknown", "missed", "kept"};
+
+// Only a source's gap keeps its times, which tell it from a later loss with the same numbers. A
+// gap without any bound has only its cause, of which one word is kept: a hash.
+model::Gap stored_bounds(const model::LogGap& gap) {
+  if (!gap.first && !gap.last && !gap.since_us && !gap.until_us) {
+    return {.cause = fmt::format("{:x}", base::xxh3_64(base::as_bytes(gap.cause)))};
+  }
+  return gap.origin == model::GapOrigin::source
+             ? model::Gap{gap.first, gap.last, gap.since_us, gap.until_us}
+             : model::Gap{gap.first, gap.last};
+}
+
+// Release 0.4 stored only "records 5 to 9 are missing", "record 5 is missing" or "records from 5 on
+// may be missing", followed by a cause.
+std::optional<model::Gap> bounds_of_release_0_4(std::string_view description) {
+  std::vector<std::string> words = base::split_words(description);
+  words.resize(4);
+  const auto number = [&](std::size_t at) { return base::whole_number<std::uint64_t>(words[at]); };
+  const model::Gap gap = words[0] == "record" ? model::Gap{number(1), number(1)}
+                         : words[1] == "from" ? model::Gap{number(2)}
+                                              : model::Gap{number(1), number(3)};
+  return words[0].starts_with("record") && gap.first ? std::optional(gap) : std::nullopt;
+}
+
+}  // namespace
+
+GapRule judge_gap(const GapCase& gap) {
+  using enum model::Continuity::Kind;
+  // A restore may also have undone a refetch of a gap that was missed.
+  const bool is_restored = gap.cursor == went_back || gap.cursor == another_store;
+  if (!gap.is_behind || gap.trust == Trust::archive ||
+      (gap.known == GapState::missed && !is_restored)) {
+    return GapRule::pass;
+  }
+  const bool needs_a_choice = gap.origin == model::GapOrigin::own_loss &&
+                              gap.known == GapState::unknown && gap.cursor != another_store;
+  return needs_a_choice && gap.trust == Trust::neither ? GapRule::refuse : GapRule::guard;
+}
+
+Result<void> GapLedger::read() {
+  VARVE_ASSIGN(const auto rows, database_.run("select bounds || ' ' || state from " +
+                                              layout_.own("varve_gap_bounds")));
+  for (const std::string& row : rows) {
+    std::vector<std::string> words = base::split_words(row);
+    const std::string state = row.substr(row.rfind(' ') + 1);
+    const std::string cause = words.size() == 6 ? words[4] : "";
+    words.resize(4);
+    entries_[row.substr(0, row.rfind(' '))] = {
+        {base::whole_number<std::uint64_t>(words[0]), base::whole_number<std::uint64_t>(words[1]),
+         base::whole_number<std::int64_t>(words[2]), base::whole_number<std::int64_t>(words[3]),
+         cause},
+        state == k_gap_states[0]   ? GapState::unknown
+        : state == k_gap_states[1] ? GapState::missed
+                                   : GapState::kept};
+  }
+  if (rows.empty()) {
+    VARVE_ASSIGN(const auto listed,
+                 database_.run("select description from " + layout_.own("varve_gaps")));
+    for (const std::string& description : listed) {
+      if (const auto gap = bounds_of_release_0_4(description)) {
+        note({*gap}, GapState::missed);
+      }
+    }
+  }
+  return {};
+}
+
+GapState GapLedger::state_of(const model::LogGap& gap) const {
+  const model::Gap bounds = stored_bounds(gap);
+  GapState state = GapState::unknown;
+  for (const auto& [key, entry] : entries_) {
+    const bool has_times = entry.bounds.since_us || entry.bounds.until_us;
+    if (entry.bounds == bounds ||
+        (!has_times && (gap.origin == model::GapOrigin::source
+                            ? gap.first && entry.bounds == model::Gap{gap.first, gap.last}
+                            : entry.bounds.covers(bounds)))) {
+      state = std::max(state, entry.state);
+    }
+  }
+  return state;
+}
+
+void GapLedger::note(const model::LogGap& gap, GapState state) {
+  const auto word = [](const auto& bound) { return bound ? std::to_string(*bound) : "-"; };
+  const model::Gap bounds = stored_bounds(gap);
+  const std::string key =
+      fmt::format("{} {} {} {}{}{}", word(bounds.first), word(bounds.last), word(bounds.since_us),
+                  word(bounds.until_us), bounds.cause.empty() ? "" : " ", bounds.cause);
+  entries_[key] = {bounds, state};
+  changed_.insert(key);
+}
+
+std::vector<model::Gap> GapLedger::possibly_read() const {
+  std::vector<model::Gap> gaps;
+  for (const auto& [key, entry] : entries_) {
+    const model::Gap& gap = entry.bounds;
+    const bool marks_time_ahead = gap.until_us && !gap.first && !gap.since_us;
+    if (entry.state != GapState::missed && !marks_time_ahead) {
+      gaps.push_back(gap);
+    }
+  }
+  return gaps;
+}
+
+std::optional<std::int64_t> GapLedger::ahead_until_us() const {
+  std::optional<std::int64_t> until_us;
+  for (const auto& [key, entry] : entries_) {
+    if (entry.state == GapState::kept && !entry.bounds.first && !entry.bounds.since_us) {
+      until_us = std::max(until_us, entry.bounds.until_us);
+    }
+  }
+  return until_us;
+}
+
+void GapLedger::note_ahead_until(std::int64_t time_us) {
+  note({{.until_us = time_us}, model::GapOrigin::source}, GapState::kept);
+}
+
+// The entries stay, because an empty table is that of release 0.4.
+void GapLedger::forget_states() {
+  for (auto& [key, entry] : entries_) {
+    entry.state = GapState::unknown;
+    changed_.insert(key);
+  }
+}
+
+Result<std::int64_t> GapLedger::write() {
+  for (const std::string& key : std::exchange(changed_, {})) {
+    VARVE_TRY(database_.run(
+        fmt::format("insert into {} as t values ($1, $2) on conflict (bounds) do update "
+                    "set state = excluded.state where t.state <> excluded.state",
+                    layout_.own("varve_gap_bounds")),
+        {key, std::string(k_gap_states.at(static_cast<std::size_t>(entries_[key].state)))}));
+  }
+  std::string now;
+  base::append_rfc3339(now, io::system_environment().now_us());
+  std::int64_t added = 0;
+  std::string scratch;
+  for (const std::string& description : std::exchange(descriptions_, {})) {
+    VARVE_ASSIGN(const auto rows,
+                 database_.run(fmt::format("insert into {} values ($1, $2) on conflict do nothing "
+                                           "returning 1",
+                                           layout_.own("varve_gaps")),
+                               {now, std::string(stored_key(description, scratch))}));
+    added += std::ssize(rows);
+  }
+  return added;
+}
+
+}  // namespace varve::database

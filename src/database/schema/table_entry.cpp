@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "database/schema/table_entry.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "base/checksum.hpp"
+#include "base/whole_number.hpp"
+#include "base/words.hpp"
+
+namespace varve::database {
+
+namespace {
+
+constexpr std::array<std::string_view, 7> k_type_names{"key",  "text", "integer", "boolean",
+                                                       "time", "list", "json"};
+
+std::string known_word(const std::string& word) { return word == "-" ? "" : word; }
+std::string entry_word(const std::string& text) { return text.empty() ? "-" : text; }
+
+}  // namespace
+
+std::string_view type_name(SqlType type) { return k_type_names.at(static_cast<std::size_t>(type)); }
+
+SqlType ColumnEntry::type() const {
+  const auto* const found = std::ranges::find(k_type_names, meaning);
+  return found != k_type_names.end() ? static_cast<SqlType>(found - k_type_names.begin())
+         : has_role()                ? SqlType::text
+                                     : SqlType::key;
+}
+
+TableEntry TableEntry::parse(std::span<const std::string> lines) {
+  std::map<std::string, ColumnEntry> columns;
+  std::map<std::int64_t, std::pair<std::string, std::string>> renames;
+  TableEntry entry;
+  for (const std::string& line : lines) {
+    if (line.empty()) {
+      continue;
+    }
+    const bool is_column = line.front() != ' ';
+    const std::vector<std::string> words = base::split_words(line.substr(is_column ? 0 : 1));
+    const auto is = [&](std::string_view kind, std::size_t count) {
+      return words.size() == count && words[0] == kind;
+    };
+    if (is_column && words.size() == 2) {
+      columns[words[0]].meaning = words[1];
+    } else if (is("unfilled", 2)) {
+      columns[words[1]].is_unfilled = true;
+    } else if (is("indexed", 2)) {
+      columns[words[1]].is_indexed = true;
+    } else if (is("field", 5)) {
+      ColumnEntry& column = columns[words[1]];
+      column.field = known_word(words[2]);
+      column.path = known_word(words[3]);
+      column.lexicon = known_word(words[4]);
+    } else if (is("rules", 2)) {
+      entry.rules = words[1];
+    } else if (is("unchecked", 2)) {
+      entry.unchecked_until_us = base::whole_number<std::int64_t>(words[1]);
+    } else if (is("hides", 2)) {
+      entry.hides = true;
+    } else if (is("renamed", 4)) {
+      renames[base::whole_number<std::int64_t>(words[1]).value_or(0)] = {words[2], words[3]};
+    }
+  }
+  for (const auto& [number, names] : renames) {
+    // A shell that ignores errors may have run the statements a second time.
+    if (columns.contains(names.first) && !columns.contains(names.second)) {
+      columns[names.second] = std::move(columns.extract(names.first).mapped());
+    }
+  }
+  for (auto& [name, column] : columns) {
+    if (!column.meaning.empty()) {
+      column.name = name;
+      entry.columns.push_back(std::move(column));
+    }
+  }
+  return entry;
+}
+
+std::set<std::string> TableEntry::lines() const {
+  std::set<std::string> all;
+  for (const ColumnEntry& column : columns) {
+    all.insert(column.name + ' ' + column.meaning);
+    if (column.is_unfilled) {
+      all.insert(" unfilled " + column.name);
+    }
+    if (column.is_indexed) {
+      all.insert(" indexed " + column.name);
+    }
+    if (!column.field.empty()) {
+      all.insert(fmt::format(" field {} {} {} {}", column.name, column.field,
+                             entry_word(column.path), entry_word(column.lexicon)));
+    }
+  }
+  if (!rules.empty()) {
+    all.insert(" rules " + rules);
+  }
+  if (unchecked_until_us) {
+    all.insert(fmt::format(" unchecked {}", *unchecked_until_us));
+  }
+  if (hides) {
+    all.insert(" hides invalid");
+  }
+  return all;
+}
+
+const ColumnEntry* TableEntry::find(std::string_view name) const {
+  const auto found = std::ranges::find(columns, name, &ColumnEntry::name);
+  return found != columns.end() ? &*found : nullptr;
+}
+
+bool StoredTable::has(std::string_view column) const {
+  return std::ranges::find(columns, column) != columns.end();
+}
+
+std::string sql_name(std::string name) {
+  constexpr std::size_t k_max_bytes = 63;
+  if (name.size() > k_max_bytes) {
+    const std::string hash = fmt::format("_{:016x}", base::xxh3_64(base::as_bytes(name)));
+    name.replace(k_max_bytes - hash.size(), name.npos, hash);
+  }
+  return name;
+}
+
+std::string free_name(const std::string& name, const std::set<std::string>& taken) {
+  std::string tried = sql_name(name);
+  for (std::size_t number = 2; taken.contains(tried); ++number) {
+    tried = sql_name(fmt::format("{}_{}", name, number));
+  }
+  return tried;
+}
+
+}  // namespace varve::database

@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Reads what a database has of one table of records, and runs the steps of its plan
+// (schema_plan.hpp).
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/ensure.hpp"
+#include "base/in_quotes.hpp"
+#include "database/schema/layout.hpp"
+
+namespace varve::database {
+
+namespace {
+
+// A renamed table or column keeps the names of its indexes.
+Result<std::string> free_index_name(Database& database, const std::string& basis) {
+  for (std::set<std::string> taken;;) {
+    const std::string name = free_name(basis, taken);
+    VARVE_ASSIGN(const auto found, database.run(std::string(database.dialect().has_index), {name}));
+    if (found.empty()) {
+      return base::in_quotes(name);
+    }
+    taken.insert(name);
+  }
+}
+
+// The user may have dropped a retired column, and given its name to the successor NAME_TYPE.
+Result<void> follow_replaced_columns(Database& database, const std::string& table,
+                                     StoredTable& stored) {
+  const SqlDialect& dialect = database.dialect();
+  for (ColumnEntry& missing : stored.entry.columns) {
+    const auto replaced =
+        std::ranges::find(stored.entry.columns, missing.field, &ColumnEntry::name);
+    if (stored.has(missing.name) || replaced == stored.entry.columns.end() ||
+        dialect.type(replaced->type()) == dialect.type(missing.type())) {
+      continue;
+    }
+    VARVE_ASSIGN(const auto has_its_type,
+                 database.run(std::string(dialect.has_type),
+                              {table, replaced->name, std::string(dialect.type(missing.type()))}));
+    if (!has_its_type.empty()) {
+      std::swap(missing.name, replaced->name);
+    }
+  }
+  return {};
+}
+
+Result<const SqlColumn*> column_of_step(const DatabaseLayout::Table& table,
+                                        const SchemaStep& step) {
+  const auto column = std::ranges::find(table.columns, step.column, &SqlColumn::name);
+  VARVE_ENSURE(column != table.columns.end());
+  return &*column;
+}
+
+}  // namespace
+
+Result<Database::Texts> read_entry_lines(Database& database, const std::string& prefix,
+                                         const std::string& table) {
+  return database.run(fmt::format("select definition from {} where table_name = $1",
+                                  base::in_quotes(own_table_name(prefix, "varve_columns"))),
+                      {table});
+}
+
+Result<StoredTable> read_stored_table(Database& database, const std::string& prefix,
+                                      const DatabaseLayout::Table& table) {
+  StoredTable stored;
+  VARVE_ASSIGN(const bool has_entries,
+               is_marked(database, own_table_name(prefix, "varve_columns")));
+  if (!has_entries) {
+    return stored;
+  }
+  VARVE_ASSIGN(const auto lines, read_entry_lines(database, prefix, table.name));
+  stored.entry = TableEntry::parse(lines);
+  VARVE_ASSIGN(stored.is_varves, is_marked(database, table.name));
+  VARVE_ASSIGN(stored.columns, stored_columns(database, table.name));
+  // SQLite cannot read the view of a dropped table.
+  if (stored.is_varves || lines.empty()) {
+    VARVE_ASSIGN(const auto shown, stored_columns(database, table.view));
+    stored.has_view = !shown.empty();
+  }
+  if (stored.is_varves) {
+    VARVE_ASSIGN(const auto indexed,
+                 database.run(std::string(database.dialect().indexed_columns), {table.name}));
+    stored.indexed.insert(indexed.begin(), indexed.end());
+    VARVE_TRY(follow_replaced_columns(database, table.name, stored));
+  }
+  return stored;
+}
+
+Result<void> DatabaseLayout::store_entry(Database& database, const Table& table,
+                                         const TableEntry& entry) const {
+  VARVE_ASSIGN(const auto before, read_entry_lines(database, prefix_, table.name));
+  std::set<std::string> added = entry.lines();
+  const std::string list = own("varve_columns");
+  for (const std::string& line : before) {
+    if (added.erase(line) == 0) {
+      VARVE_TRY(database.run("delete from " + list + " where table_name = $1 and definition = $2",
+                             {table.name, line}));
+    }
+  }
+  for (const std::string& line : added) {
+    VARVE_TRY(database.run("insert into " + list + " values ($1, $2)", {table.name, line}));
+  }
+  return {};
+}
+
+Result<TablePlan> DatabaseLayout::prepare(Database& database, const Table& table) const {
+  VARVE_ASSIGN(const StoredTable stored, read_stored_table(database, prefix_, table));
+  VARVE_ASSIGN(TablePlan plan,
+               plan_table(stored, {table.name, table.view, table.entry, table.offered}));
+  const std::string name = base::in_quotes(table.name);
+  for (const SchemaStep& step : plan.steps) {
+    switch (step.kind) {
+      case SchemaStep::Kind::create_table:
+        VARVE_TRY(database.run(fmt::format("create table {} ({})", name,
+                                           column_definitions(database, table.columns))));
+        break;
+      case SchemaStep::Kind::add_column: {
+        VARVE_ASSIGN(const SqlColumn* const column, column_of_step(table, step));
+        VARVE_TRY(database.run(fmt::format("alter table {} add column {}", name,
+                                           column_definitions(database, {column, 1}))));
+        break;
+      }
+      case SchemaStep::Kind::drop_view:
+        if (!database.dialect().replaces_views) {
+          VARVE_TRY(database.run("drop view if exists " + base::in_quotes(table.view)));
+        }
+        break;
+      case SchemaStep::Kind::create_view:
+        VARVE_TRY(create_view(database, table));
+        break;
+      case SchemaStep::Kind::add_index:
+        break;
+    }
+  }
+  VARVE_TRY(store_entry(database, table, plan.entry));
+  return plan;
+}
+
+Result<void> DatabaseLayout::mark_filled(Database& database, const Table& table,
+                                         std::optional<std::int64_t> unchecked_until_us) const {
+  VARVE_ASSIGN(const auto lines, read_entry_lines(database, prefix_, table.name));
+  TableEntry entry = TableEntry::parse(lines);
+  for (ColumnEntry& column : entry.columns) {
+    column.is_unfilled = column.is_unfilled && table.entry.find(column.name) == nullptr;
+  }
+  entry.rules = table.entry.rules;
+  entry.unchecked_until_us = unchecked_until_us;
+  return store_entry(database, table, entry);
+}
+
+Result<void> DatabaseLayout::add_indexes(Database& database, const Table& table) {
+  VARVE_ASSIGN(const std::string key, free_index_name(database, "varve_key_" + table.name));
+  VARVE_TRY(database.run(
+      fmt::format(fmt::runtime(database.dialect().add_key), base::in_quotes(table.name), key)));
+  return mark_table(database, table.name, "(did)");
+}
+
+Result<void> DatabaseLayout::add_page_indexes(Database& database, const Table& table,
+                                              const TablePlan& plan) const {
+  VARVE_ASSIGN(const auto lines, read_entry_lines(database, prefix_, table.name));
+  TableEntry entry = TableEntry::parse(lines);
+  for (const SchemaStep& step : plan.steps) {
+    if (step.kind != SchemaStep::Kind::add_index) {
+      continue;
+    }
+    VARVE_ASSIGN(const SqlColumn* const column, column_of_step(table, step));
+    VARVE_ASSIGN(
+        const std::string index,
+        free_index_name(database, fmt::format("varve_page_{}_{}", table.name, step.column)));
+    VARVE_TRY(database.run(
+        fmt::format("create index {} on {} {} ({})", index, base::in_quotes(table.name),
+                    column->type == SqlType::text ? database.dialect().any_length : "",
+                    base::in_quotes(step.column))));
+    for (ColumnEntry& one : entry.columns) {
+      one.is_indexed = one.is_indexed || one.name == step.column;
+    }
+  }
+  return store_entry(database, table, entry);
+}
+
+Result<void> DatabaseLayout::store_lexicons(Database& database) const {
+  VARVE_TRY(prepare_own(database, k_lexicons_table,
+                        "digest text primary key, lexicons text not null", "(digest)"));
+  const std::string list = own(k_lexicons_table);
+  VARVE_ASSIGN(const auto keys, database.run("select digest from " + list));
+  const std::set<std::string> stored(keys.begin(), keys.end());
+  for (const std::string& key : stored) {
+    if (!lexicons.contains(key)) {
+      VARVE_TRY(database.run("delete from " + list + " where digest = $1", {key}));
+    }
+  }
+  for (const auto& [key, text] : lexicons) {
+    if (!stored.contains(key)) {
+      VARVE_TRY(database.run("insert into " + list + " values ($1, $2)", {key, text}));
+    }
+  }
+  return {};
+}
+
+Result<void> DatabaseLayout::create_view(Database& database, const Table& table) const {
+  VARVE_ASSIGN(const auto shown, stored_columns(database, table.view));
+  VARVE_ASSIGN(const auto stored, stored_columns(database, table.name));
+  // PostgreSQL's view keeps the old name of a column that was renamed, and cannot be replaced so.
+  for (std::size_t i = 0; i < shown.size() && shown.size() < stored.size(); ++i) {
+    if (shown[i] != stored[i]) {
+      VARVE_TRY(database.run(fmt::format("alter table {} rename column {} to {}",
+                                         base::in_quotes(table.view), base::in_quotes(shown[i]),
+                                         base::in_quotes(stored[i]))));
+    }
+  }
+  VARVE_TRY(database.run(fmt::format("{} {} as {}", database.dialect().create_view,
+                                     base::in_quotes(table.view),
+                                     view_query(table, table.validation.column))));
+  return {};
+}
+
+std::string DatabaseLayout::view_query(const Table& table, const std::string& reasons) const {
+  return fmt::format(
+      "select t.* from {} t "
+      "where not exists (select 1 from {} a where a.did = t.did and a.hidden) and not exists "
+      "(select 1 from {} r where r.uri = t.uri and r.action = 'delete'){}",
+      base::in_quotes(table.name), own("accounts"), own("varve_rejected"),
+      table.validation.hides ? " and t." + base::in_quotes(reasons) + " is null" : "");
+}
+
+}  // namespace varve::database

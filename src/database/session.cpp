@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "database/session.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/json_writer.hpp"
+#include "base/whole_number.hpp"
+#include "database/gaps/descriptions.hpp"
+
+namespace varve::database {
+
+void DatabaseSession::warn_of_gap(const std::string& text, std::string_view remedy) {
+  if (gaps.list(text)) {
+    run.observer.warn(fmt::format(
+        "{}; rows from before that may have missed a deletion or a takedown{}", text, remedy));
+  }
+}
+
+void DatabaseSession::miss(std::int64_t since_us, std::optional<std::int64_t> until_us,
+                           const std::string& text) {
+  warn_of_gap(text, "; that time is fetched again if a server still has it");
+  if (missed) {
+    missed->add(since_us, until_us, text);
+  }
+}
+
+GapState DatabaseSession::miss(const model::LogGap& gap, const model::GapPlace& place,
+                               std::int64_t read_us) {
+  if (place.until_us && *place.until_us <= read_us && place.since_us < read_us) {
+    return GapState::kept;
+  }
+  miss(std::max(place.since_us.value_or(read_us), read_us), place.until_us,
+       describe_listed_gap(gap));
+  return GapState::missed;
+}
+
+Result<void> DatabaseSession::pass_with_keeper(const model::Continuity& how, std::int64_t read_us) {
+  using enum model::Continuity::Kind;
+  if (how.kind == missing || (how.kind == hole && how.gap.recorded)) {
+    gaps.note({how.gap, model::GapOrigin::own_loss}, GapState::missed);
+    miss(read_us, std::nullopt, describe_break(how));
+    return {};
+  }
+  if (how.kind == hole) {
+    return std::unexpected(how.error(run.options.source.path));
+  }
+  // The next connection finds its place by time.
+  return fail(ErrorCode::locked, model::k_went_back_reason, how.text(), run.options.source.path);
+}
+
+void remember_losses(DatabaseSession& session, const model::Cursor& cursor) {
+  if (session.missed) {
+    return;  // with a keeper, a new column brings back no row
+  }
+  model::Snapshot snapshot = nullptr;
+  const auto log = session.run.feed.view(snapshot);
+  if (!log) {
+    return;  // the feed reports an archive that cannot be read
+  }
+  const auto gaps = model::list_gaps(**log).value_or(std::vector<model::LogGap>());
+  for (const model::LogGap& gap : gaps) {
+    if (gap.origin == model::GapOrigin::own_loss && gap.first <= cursor.last &&
+        session.gaps.state_of(gap) == GapState::unknown) {
+      session.gaps.note(gap, GapState::unknown);
+    }
+  }
+}
+
+Result<bool> has_events_of(const model::LogGap& gap, const Format& format, StoreView& log) {
+  if (gap.source.empty() || !gap.since_us || !gap.until_us || *gap.since_us >= *gap.until_us) {
+    return false;
+  }
+  // Times need not ascend, so the numbers must fit too.
+  const Predicate within{gap.first, gap.last, *gap.since_us + 1, gap.until_us, {}};
+  VARVE_ASSIGN(const auto row, model::cursor_of_first(within, format, log));
+  return row.has_value();
+}
+
+std::string refetch_advice(const model::Continuity& how, std::int64_t last_time_us) {
+  std::string advice;
+  if (how.kind == model::Continuity::Kind::missing && last_time_us != 0) {
+    advice =
+        ". To fetch the missed changes, first run the recorder once with --refetch all --since ";
+    base::append_rfc3339(advice, last_time_us);
+  }
+  return advice;
+}
+
+Result<void> DatabaseSession::pass(const model::Continuity& how) {
+  using enum model::Continuity::Kind;
+  if (missed) {
+    return pass_with_keeper(how, missed->read_us().value_or(INT64_MIN));
+  }
+  if ((how.kind == missing || how.kind == hole) && run.options.source.allow_gap) {
+    const model::LogGap gap{how.gap, model::GapOrigin::own_loss};
+    if (gaps.state_of(gap) == GapState::unknown) {
+      const bool has_read = gaps.ahead_until_us() > run.counters.last_time_us.load();
+      gaps.note(gap, has_read ? GapState::kept : GapState::missed);
+    }
+    warn_of_gap(describe_break(how));
+    return {};
+  }
+  Error error = how.error(run.options.source.path);
+  error.message +=
+      how.kind == hole && !how.gap.recorded
+          ? "; put the segment back, run `varve repair`, or pass --allow-gap to continue without it"
+      : how.kind == hole
+          ? "; pass --allow-gap to continue, and `varve record --refetch gaps` can then repair "
+            "the rows"
+          : "; let the recorder catch up, then run this command once with --reconcile "
+            "--trust-database; --reconcile alone undoes the changes that the archive lacks";
+  error.message += refetch_advice(how, run.counters.last_time_us);
+  return std::unexpected(std::move(error));
+}
+
+Result<void> DatabaseSession::pass(Finding finding, bool may_skip_damage) {
+  if (finding.verdict == Verdict::torn ||
+      !reported.insert(fmt::format("{} {} {}", finding.file, finding.offset, finding.message))
+           .second) {
+    return {};  // the end of a growing log, or what another pass of a load has met
+  }
+  may_skip_damage = may_skip_damage && !missed;  // a keeper repairs it
+  Result<void> passed;
+  if (finding.severity == Severity::error && run.options.source.allow_gap && may_skip_damage) {
+    run.verdict = worse(run.verdict, finding.verdict);
+    warn_of_gap(describe_damage(finding));
+  } else if (finding.severity == Severity::error) {
+    passed = fail(error_code(finding.verdict), finding.code,
+                  std::string("the export stopped before the damage; repair the archive") +
+                      (may_skip_damage ? ", or pass --allow-gap to skip the damaged rows" : ""),
+                  run.options.source.path);
+  }
+  run.observer.add(std::move(finding));
+  return passed;
+}
+
+Result<std::int64_t> count_rows(Database& database, const std::string& source) {
+  VARVE_ASSIGN(const auto counted, database.run("select count(*) from " + source));
+  return base::whole_number<std::int64_t>(counted.at(0)).value_or(0);
+}
+
+Result<void> DatabaseSession::count_rejected() {
+  if (!run.options.counts_lists) {
+    return {};
+  }
+  VARVE_ASSIGN(const std::int64_t listed, count_rows(database, run.layout.own("varve_rejected")));
+  std::int64_t waiting = 0;
+  if (writer.waiting.exists()) {
+    VARVE_ASSIGN(waiting, count_rows(database, run.layout.own(k_waiting_table)));
+  }
+  run.counters.rejected_rows = std::max<std::int64_t>(listed - waiting, 0);
+  run.counters.waiting_rows = waiting;
+  return {};
+}
+
+void DatabaseSession::report_invalid_if_due() {
+  for (const std::string& warning :
+       run.counters.invalid_report.take_due(std::chrono::steady_clock::now())) {
+    run.observer.warn(warning);
+  }
+}
+
+Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
+  VARVE_ASSIGN(const std::int64_t new_gaps, gaps.write());
+  bool has_closed_gap = false;
+  if (missed) {
+    const std::size_t open_gaps = missed->open_gaps();
+    VARVE_TRY(missed->write(cursor));
+    has_closed_gap = missed->open_gaps() < open_gaps;
+  }
+  if (new_gaps != 0 || has_closed_gap) {
+    VARVE_TRY(writer.authors.doubt_all());
+  }
+  VARVE_TRY(writer.authors.write());
+  VARVE_TRY(database.run("commit"));
+  writer.authors.committed();
+  run.committed = cursor;
+  if (missed) {
+    run.options.keeper->awaits_first_row = !cursor.last;
+    missed->report();
+  }
+  DatabaseCounters& counters = run.counters;
+  const DatabaseWriter::Outcome outcome = writer.committed();
+  if (outcome.waiting != 0) {
+    run.observer.say(fmt::format(
+        "a foreign key rejected {} record(s) for now, so they wait in {} for their parent; the "
+        "last was {}",
+        outcome.waiting, run.layout.own(k_waiting_table), writer.last_waiting));
+  }
+  if (outcome.rejected != 0) {
+    run.observer.warn(
+        fmt::format("the database rejected {} change(s), which {} lists; the last was {}",
+                    outcome.rejected, run.layout.own("varve_rejected"), writer.last_rejection));
+  }
+  if (!writer.authors.refusal.empty()) {
+    run.observer.warn(fmt::format("the database rejected a change of {}: {}",
+                                  run.layout.own("authors"),
+                                  std::exchange(writer.authors.refusal, {})));
+  }
+  const auto replaced = static_cast<std::int64_t>(database.take_replaced());
+  if (counters.replaced.fetch_add(replaced) == 0 && replaced != 0) {
+    run.observer.warn("PostgreSQL cannot store U+0000, so text has U+FFFD in its place");
+  }
+  for (const auto& [table, tally] : writer.invalid) {
+    counters.invalid += tally.invalid;
+  }
+  counters.invalid_report.add(std::exchange(writer.invalid, {}), std::chrono::steady_clock::now());
+  report_invalid_if_due();
+  ++counters.transactions;
+  counters.rejected += outcome.rejected + outcome.waiting;
+  counters.settled += outcome.settled;
+  counters.waiting += outcome.waiting - outcome.ended_waits;
+  counters.gaps += new_gaps;
+  counters.last_seq = static_cast<std::int64_t>(cursor.last.value_or(0));
+  counters.last_time_us = cursor.time_us.value_or(0);
+  return {};
+}
+
+}  // namespace varve::database

@@ -35,9 +35,16 @@ constexpr const char* sqlite_type(ColumnType type) {
       return "TEXT";
     case ColumnType::bytes:
       return "BLOB";
-    default:
-      return "INTEGER";
+    case ColumnType::boolean:
+    case ColumnType::uint8:
+    case ColumnType::uint16:
+    case ColumnType::uint32:
+    case ColumnType::uint64:
+    case ColumnType::int64:
+    case ColumnType::timestamp_us:
+      break;
   }
+  return "INTEGER";
 }
 
 }  // namespace varve::model

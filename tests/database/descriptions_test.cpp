@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // These texts are keys in users' databases. If this test fails, restore the text.
 #include "database/gaps/descriptions.hpp"
+#include "database/schema/table_entry.hpp"
 
 #include <gtest/gtest.h>
 
@@ -59,6 +60,15 @@ TEST(StoredDescriptions, OfMissedTimes) {
   finding.file = "seg_0000000001.jss";
   finding.offset = 256;
   EXPECT_EQ(describe_damage(finding), "seg_0000000001.jss is unreadable at offset 256");
+}
+
+// varve_waiting has the numbers, and varve_columns the names.
+TEST(StoredColumnTypes, KeepTheirNumbersAndNames) {
+  for (std::uint8_t number = 0;
+       const char* const name : {"key", "text", "integer", "boolean", "time", "list", "json"}) {
+    EXPECT_EQ(type_name(SqlType{number}), name);
+    EXPECT_EQ((ColumnEntry{"column", name}.type()), SqlType{number++});
+  }
 }
 
 }  // namespace

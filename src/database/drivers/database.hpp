@@ -37,7 +37,17 @@ enum class Failure : std::uint8_t {
 };
 Failure failure_of(const Error& error);
 
-enum class SqlType : std::uint8_t { key, text, integer, boolean, time, list, json };
+// varve_waiting stores these numbers, so a new type takes the next one. Switch on them without a
+// default, so that the compiler finds each place that must handle it.
+enum class SqlType : std::uint8_t {
+  key = 0,
+  text = 1,
+  integer = 2,
+  boolean = 3,
+  time = 4,
+  list = 5,
+  json = 6,
+};
 
 struct SqlColumn {
   std::string name;
@@ -78,12 +88,12 @@ struct MissingParent {
 };
 
 struct SqlDialect {
-  std::span<const std::string_view> types;  // by SqlType
-  std::string_view is_key;                  // after a column: it equals one of for_keys()'s keys
-  std::string_view differs;                 // an operator, for which null is a value
-  std::string_view create_view;             // so that it has the table's current columns
-  std::string_view any_length;              // before the column of an index of long texts
-  std::string_view parameter;               // {0}: its number, {1}: its type
+  std::string_view (*type)(SqlType);  // its name in `create table`
+  std::string_view is_key;            // after a column: it equals one of for_keys()'s keys
+  std::string_view differs;           // an operator, for which null is a value
+  std::string_view create_view;       // so that it has the table's current columns
+  std::string_view any_length;        // before the column of an index of long texts
+  std::string_view parameter;         // {0}: its number, {1}: its type
   // A row for each column of each foreign key, with fields separated by U+001F: the first four of
   // ForeignKey, the child's and the parent's column, and 1 if that is a text.
   std::string_view foreign_keys;
@@ -102,8 +112,6 @@ struct SqlDialect {
   bool changes_lock_readers = false;  // `alter table` does, until the commit
   bool replaces_views = false;        // `create_view` does, so no view needs to be dropped
   bool sorts_bytewise = false;        // texts do, so that those with one prefix form a range
-
-  std::string_view type(SqlType of) const { return types[static_cast<std::size_t>(of)]; }
 };
 
 // For one thread. Long calls are interruption points, and failure_of() classifies their errors.

@@ -39,10 +39,27 @@ namespace varve::database {
 
 namespace {
 
-constexpr std::array<std::string_view, 7> k_postgres_types{
-    "text", "text", "bigint", "boolean", "timestamptz", "text[]", "jsonb"};
+std::string_view postgres_type_name(SqlType type) {
+  switch (type) {
+    case SqlType::key:
+    case SqlType::text:
+      return "text";
+    case SqlType::integer:
+      return "bigint";
+    case SqlType::boolean:
+      return "boolean";
+    case SqlType::time:
+      return "timestamptz";
+    case SqlType::list:
+      return "text[]";
+    case SqlType::json:
+      return "jsonb";
+  }
+  std::unreachable();
+}
+
 constexpr SqlDialect k_postgres_dialect{
-    .types = k_postgres_types,
+    .type = postgres_type_name,
     .is_key = "= any($1::text[])",
     .differs = "is distinct from",
     .create_view = "create or replace view",

@@ -3,7 +3,6 @@
 #include <sqlite3.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <map>
 #include <optional>
@@ -27,10 +26,23 @@ namespace varve::database {
 
 namespace {
 
-constexpr std::array<std::string_view, 7> k_sqlite_types{"TEXT",    "TEXT", "INTEGER", "INTEGER",
-                                                         "INTEGER", "TEXT", "TEXT"};
+std::string_view sqlite_type_name(SqlType type) {
+  switch (type) {
+    case SqlType::key:
+    case SqlType::text:
+    case SqlType::list:
+    case SqlType::json:
+      return "TEXT";
+    case SqlType::integer:
+    case SqlType::boolean:
+    case SqlType::time:
+      return "INTEGER";
+  }
+  std::unreachable();
+}
+
 constexpr SqlDialect k_sqlite_dialect{
-    .types = k_sqlite_types,
+    .type = sqlite_type_name,
     .is_key = "= $1",
     .differs = "is not",
     .create_view = "create view if not exists",

@@ -20,9 +20,19 @@ constexpr std::size_t k_max_waiting_key_bytes = k_max_indexed_key_bytes - 200;
 constexpr std::size_t k_max_examined_keys = 1000;
 
 ColumnType stored_type(SqlType type) {
-  return type == SqlType::boolean                            ? ColumnType::boolean
-         : type == SqlType::integer || type == SqlType::time ? ColumnType::int64
-                                                             : ColumnType::text;
+  switch (type) {
+    case SqlType::boolean:
+      return ColumnType::boolean;
+    case SqlType::integer:
+    case SqlType::time:
+      return ColumnType::int64;
+    case SqlType::key:
+    case SqlType::text:
+    case SqlType::list:
+    case SqlType::json:
+      return ColumnType::text;
+  }
+  std::unreachable();
 }
 
 // With its type, so that a column that was dropped and added again gets no value of another one.

@@ -27,6 +27,31 @@ std::string free_table_name(const std::string& name) {
   return is_reserved ? "record_" + name : name;
 }
 
+SqlType sql_type_of(const Field& field) {
+  if (field.text_list) {
+    return SqlType::list;
+  }
+  if (model::is_json_column(field)) {
+    return SqlType::json;
+  }
+  switch (field.type) {
+    case ColumnType::text:
+    case ColumnType::bytes:  // no typed table has such a column
+      return SqlType::text;
+    case ColumnType::boolean:
+      return SqlType::boolean;
+    case ColumnType::timestamp_us:
+      return SqlType::time;
+    case ColumnType::uint8:
+    case ColumnType::uint16:
+    case ColumnType::uint32:
+    case ColumnType::uint64:
+    case ColumnType::int64:
+      return SqlType::integer;
+  }
+  std::unreachable();
+}
+
 SqlColumn sql_column(const Schema& schema, std::string name) {
   const auto at = static_cast<std::size_t>(schema.find(name));
   const Field& field = schema.fields[at];
@@ -35,13 +60,7 @@ SqlColumn sql_column(const Schema& schema, std::string name) {
       name.insert(0, "record_");
     }
   }
-  const SqlType type = name == "uri" || name == "did"           ? SqlType::key
-                       : field.text_list                        ? SqlType::list
-                       : model::is_json_column(field)           ? SqlType::json
-                       : field.type == ColumnType::text         ? SqlType::text
-                       : field.type == ColumnType::boolean      ? SqlType::boolean
-                       : field.type == ColumnType::timestamp_us ? SqlType::time
-                                                                : SqlType::integer;
+  const SqlType type = name == "uri" || name == "did" ? SqlType::key : sql_type_of(field);
   return {sql_name(std::move(name)), type, at};
 }
 

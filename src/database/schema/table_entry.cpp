@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "base/checksum.hpp"
@@ -15,21 +14,38 @@ namespace varve::database {
 
 namespace {
 
-constexpr std::array<std::string_view, 7> k_type_names{"key",  "text", "integer", "boolean",
-                                                       "time", "list", "json"};
-
 std::string known_word(const std::string& word) { return word == "-" ? "" : word; }
 std::string entry_word(const std::string& text) { return text.empty() ? "-" : text; }
 
 }  // namespace
 
-std::string_view type_name(SqlType type) { return k_type_names.at(static_cast<std::size_t>(type)); }
+std::string_view type_name(SqlType type) {
+  switch (type) {
+    case SqlType::key:
+      return "key";
+    case SqlType::text:
+      return "text";
+    case SqlType::integer:
+      return "integer";
+    case SqlType::boolean:
+      return "boolean";
+    case SqlType::time:
+      return "time";
+    case SqlType::list:
+      return "list";
+    case SqlType::json:
+      return "json";
+  }
+  return {};
+}
 
 SqlType ColumnEntry::type() const {
-  const auto* const found = std::ranges::find(k_type_names, meaning);
-  return found != k_type_names.end() ? static_cast<SqlType>(found - k_type_names.begin())
-         : has_role()                ? SqlType::text
-                                     : SqlType::key;
+  for (std::uint8_t number = 0; !type_name(SqlType{number}).empty(); ++number) {
+    if (type_name(SqlType{number}) == meaning) {
+      return SqlType{number};
+    }
+  }
+  return has_role() ? SqlType::text : SqlType::key;
 }
 
 TableEntry TableEntry::parse(std::span<const std::string> lines) {

@@ -65,6 +65,7 @@ struct StoredTable {
   bool has(std::string_view column) const;
 };
 
+// Empty for a number that is no type.
 std::string_view type_name(SqlType type);
 
 // PostgreSQL would cut a longer name, and so could make two of them equal.

@@ -187,18 +187,14 @@ class Reconcile {
     };
     const Table& table = layout_.tables[at];
     const std::string name = base::in_quotes(table.name);
-    VARVE_ASSIGN(const auto texts,
-                 database_.run(fmt::format(
-                     "select seq || ' ' || did || ' ' || uri from {} where uri in (select uri{})",
-                     name, doubted(table))));
+    VARVE_ASSIGN(const auto texts, database_.query(fmt::format(
+                                       "select seq, did, uri from {} where uri in (select uri{})",
+                                       name, doubted(table))));
     std::vector<Doubted> rows;
     // The seq and time of the log's last change of each URI, and of the last cut of each DID.
     std::map<std::string, std::pair<std::uint64_t, std::int64_t>, std::less<>> last;
-    for (const std::string& text : texts) {
-      const std::size_t did = text.find(' ') + 1;
-      const std::size_t uri = text.find(' ', did) + 1;
-      rows.push_back({base::whole_number<std::uint64_t>(text.substr(0, did - 1)).value_or(0),
-                      text.substr(did, uri - did - 1), text.substr(uri)});
+    for (const Database::Texts& row : texts) {
+      rows.push_back({base::whole_number<std::uint64_t>(row[0]).value_or(0), row[1], row[2]});
       last[rows.back().did] = last[rows.back().uri] = {};
     }
     const auto note = [&](const model::Change& change, const store::FeedRow& row) -> Result<void> {

@@ -84,7 +84,7 @@ Result<std::map<std::string, StoredAccountState>> account_states(
   }
   VARVE_ASSIGN(const auto database, open_as_reader(files, options));
   const SqlDialect& dialect = database->dialect();
-  // Sets one member to the second word of each row, if the table exists.
+  // Sets one member to the second column of each row, if the table exists.
   const auto read = [&](std::string_view name, std::string_view value, std::string_view condition,
                         std::string StoredAccountState::* member) -> Result<void> {
     const std::string table = own_table_name(options.prefix, name);
@@ -94,11 +94,11 @@ Result<std::map<std::string, StoredAccountState>> account_states(
     }
     VARVE_ASSIGN(
         const auto rows,
-        database->for_keys(fmt::format("select did || ' ' || {} from {} where {} and did {}", value,
-                                       base::in_quotes(table), condition, dialect.is_key),
-                           dids));
-    for (const std::string& row : rows) {
-      states[row.substr(0, row.find(' '))].*member = row.substr(row.find(' ') + 1);
+        database->query_keys(fmt::format("select did, {} from {} where {} and did {}", value,
+                                         base::in_quotes(table), condition, dialect.is_key),
+                             dids));
+    for (const Database::Texts& row : rows) {
+      states[row[0]].*member = row[1];
     }
     return {};
   };

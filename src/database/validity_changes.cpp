@@ -121,14 +121,12 @@ Result<InvalidTally> count_invalid_rows(Database& database, const DatabaseLayout
   VARVE_ENSURE(table.validation.hides);
   const std::string name = base::in_quotes(table.name);
   VARVE_ASSIGN(const auto groups,
-               database.run(fmt::format("select count(*) || ' ' || {0} from {1} where {0} is not "
-                                        "null group by {0} order by count(*) desc",
-                                        base::in_quotes(table.validation.column), name)));
+               database.query(fmt::format("select {0}, count(*) from {1} where {0} is not "
+                                          "null group by {0} order by count(*) desc",
+                                          base::in_quotes(table.validation.column), name)));
   InvalidTally tally;
-  for (const std::string_view group : groups) {
-    const std::size_t end = group.find(' ');
-    tally.add_invalid(group.substr(end + 1),
-                      base::whole_number<std::int64_t>(group.substr(0, end)).value_or(0));
+  for (const Database::Texts& group : groups) {
+    tally.add_invalid(group[0], base::whole_number<std::int64_t>(group[1]).value_or(0));
   }
   if (tally.invalid != 0) {
     VARVE_ASSIGN(tally.records, count_rows(database, name));

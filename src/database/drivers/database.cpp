@@ -3,12 +3,32 @@
 
 #include <fmt/format.h>
 
+#include <utility>
 #include "base/in_quotes.hpp"
 #include "base/json_writer.hpp"
 #include "encoders/column_traits.hpp"
 #include "store/change_feed.hpp"
 
 namespace varve::database {
+
+Result<Database::Texts> first_column(Result<Database::Rows> rows) {
+  VARVE_ASSIGN(Database::Rows found, std::move(rows));
+  Database::Texts values;
+  values.reserve(found.size());
+  for (Database::Texts& row : found) {
+    values.push_back(std::move(row.front()));
+  }
+  return values;
+}
+
+Result<Database::Texts> Database::run(const std::string& statement, const Texts& parameters) {
+  return first_column(query(statement, parameters));
+}
+
+Result<Database::Texts> Database::for_keys(const std::string& statement,
+                                           std::span<const std::string> keys) {
+  return first_column(query_keys(statement, keys));
+}
 
 Result<std::optional<Error>> try_if_allowed(Database& database,
                                             const std::function<Result<void>()>& step) {

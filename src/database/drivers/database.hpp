@@ -94,8 +94,8 @@ struct SqlDialect {
   std::string_view create_view;       // so that it has the table's current columns
   std::string_view any_length;        // before the column of an index of long texts
   std::string_view parameter;         // {0}: its number, {1}: its type
-  // A row for each column of each foreign key, with fields separated by U+001F: the first four of
-  // ForeignKey, the child's and the parent's column, and 1 if that is a text.
+  // A row for each column of each foreign key: the first four members of ForeignKey, the child's
+  // and the parent's column, and 1 if that is a text.
   std::string_view foreign_keys;
   // Formats and statements that take the name of a table or view.
   std::string_view add_key;           // {0}: the table, {1}: the index
@@ -119,6 +119,7 @@ struct SqlDialect {
 class Database {
  public:
   using Texts = std::vector<std::string>;
+  using Rows = std::vector<Texts>;  // a null is an empty text
 
   virtual ~Database() = default;
   virtual const SqlDialect& dialect() const = 0;
@@ -126,11 +127,14 @@ class Database {
   // Call it often between transactions. Behind a pooler it lets other clients have the session for
   // a moment, which ends the temporary tables, and may let another exporter in.
   virtual Result<void> share_session() { return {}; }
-  // Runs one statement, in which $1, $2... appear in that order, and returns its first column.
-  virtual Result<Texts> run(const std::string& statement, const Texts& parameters = {}) = 0;
+  // Runs one statement, in which $1, $2... appear in that order.
+  virtual Result<Rows> query(const std::string& statement, const Texts& parameters = {}) = 0;
   // The same for a statement with SqlDialect::is_key. It may run once for each key.
-  virtual Result<Texts> for_keys(const std::string& statement,
-                                 std::span<const std::string> keys) = 0;
+  virtual Result<Rows> query_keys(const std::string& statement,
+                                  std::span<const std::string> keys) = 0;
+  // These two return only the first column.
+  Result<Texts> run(const std::string& statement, const Texts& parameters = {});
+  Result<Texts> for_keys(const std::string& statement, std::span<const std::string> keys);
   // The same, but a foreign key between two of those rows is checked only after the last one.
   virtual Result<Texts> for_keys_together(const std::string& statement,
                                           std::span<const std::string> keys) {
@@ -153,6 +157,8 @@ class Database {
   // The number of values since the last call in which U+0000 became U+FFFD.
   virtual std::uint64_t take_replaced() { return 0; }
 };
+
+Result<Database::Texts> first_column(Result<Database::Rows> rows);
 
 // Runs a step that the tables can do without, within a transaction. The role that keeps a database
 // of an earlier release may no longer be allowed to create anything. Returns the error for which

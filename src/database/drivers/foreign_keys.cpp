@@ -4,8 +4,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <sstream>
-
 #include "base/in_quotes.hpp"
 
 namespace varve::database {
@@ -27,22 +25,16 @@ std::string ForeignKey::value_of(std::string_view alias,
 }
 
 Result<std::vector<ForeignKey>> read_foreign_keys(Database& database) {
-  VARVE_ASSIGN(const auto rows, database.run(std::string(database.dialect().foreign_keys)));
+  VARVE_ASSIGN(const auto rows, database.query(std::string(database.dialect().foreign_keys)));
   std::vector<ForeignKey> keys;
-  for (const std::string& row : rows) {
-    std::istringstream fields(row);
-    const auto next = [&fields] {
-      std::string field;
-      std::getline(fields, field, '\x1f');
-      return field;
-    };
-    const ForeignKey key{next(), next(), next(), next()};
+  for (const Database::Texts& row : rows) {
+    const ForeignKey key{row[0], row[1], row[2], row[3]};
     if (keys.empty() || keys.back().child != key.child || keys.back().name != key.name) {
       keys.push_back(key);
     }
-    keys.back().child_columns.push_back(next());
-    keys.back().parent_columns.push_back(next());
-    keys.back().is_text &= next() == "1";
+    keys.back().child_columns.push_back(row[4]);
+    keys.back().parent_columns.push_back(row[5]);
+    keys.back().is_text &= row[6] == "1";
   }
   return keys;
 }

@@ -168,7 +168,7 @@ class PostgresDatabase final : public Database {
     return release_snapshot();
   }
 
-  Result<Texts> run(const std::string& text, const Texts& parameters) override {
+  Result<Rows> query(const std::string& text, const Texts& parameters) override {
     if (std::exchange(copying_, false)) {
       VARVE_TRY(put(k_copy_end));
       pq_.put_copy_end(connection_.get(), nullptr);
@@ -180,17 +180,17 @@ class PostgresDatabase final : public Database {
     VARVE_TRY(send(text + " and chain", {}));
     VARVE_TRY(apply_settings());
     VARVE_TRY(release_snapshot());
-    return Texts();
+    return Rows();
   }
 
-  Result<Texts> for_keys(const std::string& text, std::span<const std::string> keys) override {
-    return keys.empty() ? Texts() : run(text, {std::string(encoder_.array(keys))});
+  Result<Rows> query_keys(const std::string& text, std::span<const std::string> keys) override {
+    return keys.empty() ? Rows() : query(text, {std::string(encoder_.array(keys))});
   }
 
   Result<Texts> for_row(const std::string& text, const SqlTable& table,
                         const SqlRow& row) override {
     violation_.reset();
-    return name_trigger(send_values(text, encoder_.parameters(table, row)));
+    return first_column(name_trigger(send_values(text, encoder_.parameters(table, row))));
   }
 
   Result<std::optional<MissingParent>> missing_parent() override {
@@ -265,7 +265,7 @@ class PostgresDatabase final : public Database {
 
   // An error with a context has failed the transaction, which ends here. The catalogue then shows
   // whether that context has a trigger's function.
-  Result<Texts> name_trigger(Result<Texts> done) {
+  Result<Rows> name_trigger(Result<Rows> done) {
     if (done || failure_of(done.error()) != Failure::lasting || context_.empty()) {
       return done;
     }
@@ -283,13 +283,13 @@ class PostgresDatabase final : public Database {
   static constexpr std::chrono::seconds k_ping_interval{30};
   static constexpr const char* k_begin = "begin isolation level read committed";
 
-  Result<Texts> send(const std::string& statement, const Texts& parameters) {
+  Result<Rows> send(const std::string& statement, const Texts& parameters) {
     return send_values(statement, {parameters.begin(), parameters.end()});
   }
 
   // A view without data is null.
-  Result<Texts> send_values(const std::string& statement,
-                            const std::vector<std::string_view>& parameters) {
+  Result<Rows> send_values(const std::string& statement,
+                           const std::vector<std::string_view>& parameters) {
     std::vector<const char*> values;
     std::vector<int> lengths;
     for (const std::string_view parameter : parameters) {
@@ -353,7 +353,7 @@ class PostgresDatabase final : public Database {
   Result<void> yield_to_owner() {
     const auto deadline = std::chrono::steady_clock::now() + k_session_lease;
     while (std::chrono::steady_clock::now() < deadline) {
-      VARVE_ASSIGN(const Texts waiting,
+      VARVE_ASSIGN(const Rows waiting,
                    send("select 1 from pg_locks own join pg_locks other using (locktype, database, "
                         "classid, objid, objsubid) where locktype = 'advisory' and "
                         "own.pid = pg_backend_pid() and not other.granted",
@@ -431,8 +431,8 @@ class PostgresDatabase final : public Database {
     return {};
   }
 
-  Result<Texts> results() {
-    Result<Texts> found;
+  Result<Rows> results() {
+    Result<Rows> found;
     auto heard_at = std::chrono::steady_clock::now();
     for (;;) {
       while (pq_.is_busy(connection_.get()) != 0) {
@@ -459,7 +459,10 @@ class PostgresDatabase final : public Database {
         found = statement_error(result.get());
       }
       for (int row = 0; found && row < pq_.row_count(result.get()); ++row) {
-        found->emplace_back(pq_.value(result.get(), row, 0));
+        Texts& values = found->emplace_back();
+        for (int column = 0; column < pq_.column_count(result.get()); ++column) {
+          values.emplace_back(pq_.value(result.get(), row, column));
+        }
       }
     }
   }

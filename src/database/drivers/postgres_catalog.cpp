@@ -28,16 +28,15 @@ std::size_t find_identifier(std::string_view text, std::string_view name) {
 
 Result<std::string> find_triggers_in(Database& database, const std::string& context) {
   VARVE_ASSIGN(const auto functions,
-               database.run("select tgfoid::regprocedure || chr(31) || string_agg(tgname || ' on ' "
-                            "|| tgrelid::regclass, ' or ' order by tgname) from pg_trigger "
-                            "where not tgisinternal group by tgfoid"));
+               database.query("select tgfoid::regprocedure, string_agg(tgname || ' on ' "
+                              "|| tgrelid::regclass, ' or ' order by tgname) from pg_trigger "
+                              "where not tgisinternal group by tgfoid"));
   std::size_t innermost = context.npos;
   std::string triggers;
-  for (const std::string& row : functions) {
-    const std::size_t end = row.find('\x1f');
-    if (const std::size_t at = find_identifier(context, row.substr(0, end)); at < innermost) {
+  for (const Database::Texts& row : functions) {
+    if (const std::size_t at = find_identifier(context, row[0]); at < innermost) {
       innermost = at;
-      triggers = row.substr(end + 1);
+      triggers = row[1];
     }
   }
   return triggers;

@@ -14,10 +14,10 @@ namespace varve::database {
 
 // SqlDialect::foreign_keys. A parent in another schema is not the exporter's table of that name.
 inline constexpr std::string_view k_postgres_foreign_keys =
-    "select concat_ws(chr(31), c.relname, k.conname, "
+    "select c.relname, k.conname, "
     "case n.nspname when current_schema then '' else n.nspname || '.' end || p.relname, "
     "k.confrelid::regclass, ca.attname, pa.attname, "
-    "(pa.atttypid in ('text'::regtype, 'varchar'::regtype))::int) "
+    "(pa.atttypid in ('text'::regtype, 'varchar'::regtype))::int "
     "from pg_constraint k join pg_class c on c.oid = k.conrelid "
     "join pg_class p on p.oid = k.confrelid join pg_namespace n on n.oid = p.relnamespace "
     "cross join unnest(k.conkey, k.confkey) with ordinality u (child, parent, place) "

@@ -55,6 +55,7 @@ struct PostgresLibrary {
   int (*result_status)(Handle) = Symbol{library, "PQresultStatus"};
   char* (*error_field)(Handle, int) = Symbol{library, "PQresultErrorField"};
   int (*row_count)(Handle) = Symbol{library, "PQntuples"};
+  int (*column_count)(Handle) = Symbol{library, "PQnfields"};
   char* (*value)(Handle, int, int) = Symbol{library, "PQgetvalue"};
   void (*clear)(Handle) = Symbol{library, "PQclear"};
 };

@@ -49,9 +49,9 @@ constexpr SqlDialect k_sqlite_dialect{
     .any_length = "",
     .parameter = "${0}",
     .foreign_keys =
-        "select printf('%s\x1f%d\x1f%s\x1f\"%w\"\x1f%s\x1f%s\x1f%d', lower(c.name), k.id, "
-        "lower(p.name), p.name, k.\"from\", lower(coalesce(k.\"to\", (select name from "
-        "pragma_table_info(p.name) where pk = k.seq + 1))), 1) "
+        "select lower(c.name), k.id, lower(p.name), printf('\"%w\"', p.name), k.\"from\", "
+        "lower(coalesce(k.\"to\", (select name from pragma_table_info(p.name) "
+        "where pk = k.seq + 1))), 1 "
         "from sqlite_schema c, pragma_foreign_key_list(c.name) k, sqlite_schema p where c.type = "
         "'table' and p.type = 'table' and p.name = k.\"table\" collate nocase "
         "order by c.name, k.id, k.seq",
@@ -139,7 +139,7 @@ class SqliteDatabase final : public Database {
     return {};
   }
 
-  Result<Texts> run(const std::string& text, const Texts& parameters) override {
+  Result<Rows> query(const std::string& text, const Texts& parameters) override {
     return repeat(text, 1, [&](sqlite3_stmt* statement, std::size_t) {
       int failed = 0;
       for (int at = 0; const std::string& value : parameters) {
@@ -149,7 +149,7 @@ class SqliteDatabase final : public Database {
     });
   }
 
-  Result<Texts> for_keys(const std::string& text, std::span<const std::string> keys) override {
+  Result<Rows> query_keys(const std::string& text, std::span<const std::string> keys) override {
     return repeat(text, keys.size(), [&](sqlite3_stmt* statement, std::size_t i) {
       return bind_copy(statement, 1, keys[i]);
     });
@@ -179,12 +179,12 @@ class SqliteDatabase final : public Database {
 
   Result<Texts> for_row(const std::string& text, const SqlTable& table,
                         const SqlRow& row) override {
-    Result<Texts> written = repeat(text, 1, [&](sqlite3_stmt* statement, std::size_t) {
+    Result<Rows> written = repeat(text, 1, [&](sqlite3_stmt* statement, std::size_t) {
       return bind_row(statement, table, row);
     });
     const bool lacks_parent = !written && has_broken_key_;
     refused_ = lacks_parent ? std::optional<Refused>({text, &table, row}) : std::nullopt;
-    return written;
+    return first_column(std::move(written));
   }
 
   // SQLite does not say which key has failed. So the statement runs again with deferred keys, and
@@ -271,20 +271,20 @@ class SqliteDatabase final : public Database {
     if (has_key_without_column()) {
       failure.error().message += "; name the key's column, as in `references posts (uri)`";
     }
-    const auto names =
-        run("select name || char(31) || tbl_name from sqlite_schema where type = 'trigger' "
-            "order by instr($1, '\"' || lower(tbl_name) || '\"') <> 0",
-            {text});
+    const auto names = query(
+        "select name, tbl_name from sqlite_schema where type = 'trigger' "
+        "order by instr($1, '\"' || lower(tbl_name) || '\"') <> 0",
+        {text});
     if (!names || !run("savepoint varve_trial", {})) {
       return failure;
     }
-    for (const std::string& trigger : *names) {
-      const std::string name = trigger.substr(0, trigger.find('\x1f'));
+    for (const Texts& trigger : *names) {
+      const std::string& name = trigger[0];
       if (!run("drop trigger " + base::in_quotes(name), {})) {
         break;
       }
       if (compile(text) || message != sqlite3_errmsg(connection_.get())) {
-        blame_trigger(failure.error(), name + " on " + trigger.substr(name.size() + 1));
+        blame_trigger(failure.error(), name + " on " + trigger[1]);
         break;
       }
     }
@@ -332,11 +332,22 @@ class SqliteDatabase final : public Database {
                                SQLITE_TRANSIENT, SQLITE_UTF8);
   }
 
+  static Texts current_row(sqlite3_stmt* statement) {
+    Texts values;
+    for (int column = 0; column < sqlite3_column_count(statement); ++column) {
+      const bool is_null = sqlite3_column_type(statement, column) == SQLITE_NULL;
+      const auto* const value =
+          reinterpret_cast<const char*>(sqlite3_column_text(statement, column));
+      values.emplace_back(is_null ? "" : base::allocated(value));
+    }
+    return values;
+  }
+
   // Runs the statement `times` times. `bind` returns 0 if it succeeded.
   template <class Bind>
-  Result<Texts> repeat(const std::string& text, std::size_t times, const Bind& bind) {
+  Result<Rows> repeat(const std::string& text, std::size_t times, const Bind& bind) {
     if (times == 0) {
-      return Texts();
+      return Rows();
     }
     has_broken_key_ = false;
     auto known = compiled_.extract(text);
@@ -345,13 +356,11 @@ class SqliteDatabase final : public Database {
       return compile_error(text);
     }
     sqlite3_stmt* const statement = owner.get();
-    Texts found;
+    Rows found;
     for (std::size_t i = 0; i < times; ++i, sqlite3_reset(statement)) {
       int code = bind(statement, i) == 0 ? sqlite3_step(statement) : SQLITE_TOOBIG;
       for (; code == SQLITE_ROW; code = sqlite3_step(statement)) {
-        const bool is_null = sqlite3_column_type(statement, 0) == SQLITE_NULL;
-        const auto* const value = reinterpret_cast<const char*>(sqlite3_column_text(statement, 0));
-        found.emplace_back(is_null ? "" : base::allocated(value));
+        found.push_back(current_row(statement));
       }
       if (code != SQLITE_DONE) {
         auto failure = error();

@@ -57,14 +57,14 @@ GapRule judge_gap(const GapCase& gap) {
 }
 
 Result<void> GapLedger::read() {
-  VARVE_ASSIGN(const auto rows, database_.run("select bounds || ' ' || state from " +
-                                              layout_.own("varve_gap_bounds")));
-  for (const std::string& row : rows) {
-    std::vector<std::string> words = base::split_words(row);
-    const std::string state = row.substr(row.rfind(' ') + 1);
-    const std::string cause = words.size() == 6 ? words[4] : "";
+  VARVE_ASSIGN(const auto rows,
+               database_.query("select bounds, state from " + layout_.own("varve_gap_bounds")));
+  for (const Database::Texts& row : rows) {
+    std::vector<std::string> words = base::split_words(row[0]);
+    const std::string& state = row[1];
+    const std::string cause = words.size() == 5 ? words[4] : "";
     words.resize(4);
-    entries_[row.substr(0, row.rfind(' '))] = {
+    entries_[row[0]] = {
         {base::whole_number<std::uint64_t>(words[0]), base::whole_number<std::uint64_t>(words[1]),
          base::whole_number<std::int64_t>(words[2]), base::whole_number<std::int64_t>(words[3]),
          cause},

@@ -10,6 +10,7 @@
 
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
+#include "base/whole_number.hpp"
 
 namespace varve::database {
 
@@ -44,12 +45,15 @@ bool is_fetched(const model::Change& change) {
 }
 
 // A list is its length and then its elements.
-void read_hashes(std::istream& words, std::set<std::uint64_t>& hashes) {
+std::set<std::uint64_t> read_hashes(const std::string& text) {
+  std::istringstream words(text);
+  std::set<std::uint64_t> hashes;
   std::size_t count = 0;
   words >> count;
   for (std::uint64_t hash = 0; count != 0 && words >> hash; --count) {
     hashes.insert(hash);
   }
+  return hashes;
 }
 
 std::string hashes_text(const std::set<std::uint64_t>& hashes) {
@@ -66,19 +70,15 @@ Result<bool> MissedTimes::read() {
                                              "resyncs text, description text primary key",
                                              "(description)"));
     VARVE_ASSIGN(const auto rows,
-                 database_.run("select since_us || ' ' || until_us || ' ' || records || ' ' || "
-                               "resyncs || ' ' || description from " +
-                               layout_.own(table)));
-    for (const std::string& row : rows) {
-      std::istringstream words(row);
-      Entry entry;
-      words >> entry.time.since_us >> entry.time.until_us;
-      read_hashes(words, entry.records);
-      read_hashes(words, entry.resyncs);
-      std::string description;
-      std::getline(words.ignore(), description, '\0');
+                 database_.query("select since_us, until_us, records, resyncs, description from " +
+                                 layout_.own(table)));
+    for (const Database::Texts& row : rows) {
+      Entry entry{{base::whole_number<std::int64_t>(row[0]).value_or(0),
+                   base::whole_number<std::int64_t>(row[1]).value_or(0)},
+                  read_hashes(row[2]),
+                  read_hashes(row[3])};
       if (table == k_missed_table) {
-        entries_[description] = std::move(entry);
+        entries_[row[4]] = std::move(entry);
         continue;
       }
       read_us_ = event_time(entry.time.until_us);

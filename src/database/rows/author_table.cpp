@@ -351,10 +351,9 @@ Result<void> AuthorTable::ask_due() {
       "update {0} set asked_us = {1}, attempts = attempts + 1, due_us = {1} + cast({2} as bigint) "
       "* (1 << case when attempts < {3} then attempts else {3} end) where",
       checks_, time_us, k_first_author_pause.count(), k_max_author_pause_doublings));
-  VARVE_ASSIGN(const auto asked,
-               database_.for_keys(postpone + " returning attempts || ' ' || did", due));
-  for (const std::string& row : asked) {
-    source_->ask(row.substr(row.find(' ') + 1), time_us, row.starts_with("1 "));
+  VARVE_ASSIGN(const auto asked, database_.query_keys(postpone + " returning did, attempts", due));
+  for (const Database::Texts& row : asked) {
+    source_->ask(row[0], time_us, row[1] == "1");
   }
   VARVE_ASSIGN(const auto next, database_.run("select min(due_us) from " + checks_));
   next_due_us_ = base::whole_number<std::int64_t>(next.at(0)).value_or(INT64_MAX);

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 #include <iterator>
-#include <unordered_set>
+#include <unordered_map>
 
 #include "base/in_quotes.hpp"
 
@@ -131,15 +131,20 @@ Result<Database::Texts> DeliveredRecords::leave_out_deleted(const Table& table,
   // A row that the database has rejected is absent too, but is offered again.
   VARVE_ASSIGN(
       const auto found,
-      database_.for_keys(fmt::format("select d.cid || ' ' || d.uri from {} d where d.uri {} and "
-                                     "(select 1 from {} t where t.uri = d.uri) is null and "
-                                     "not exists (select 1 from {} r where r.uri = d.uri)",
-                                     layout_.own(k_delivered_table), database_.dialect().is_key,
-                                     base::in_quotes(table.name), layout_.own("varve_rejected")),
-                         uris));
-  const std::unordered_set<std::string> deleted(found.begin(), found.end());
+      database_.query_keys(
+          fmt::format("select d.uri, d.cid from {} d where d.uri {} and d.cid is not null and "
+                      "(select 1 from {} t where t.uri = d.uri) is null and "
+                      "not exists (select 1 from {} r where r.uri = d.uri)",
+                      layout_.own(k_delivered_table), database_.dialect().is_key,
+                      base::in_quotes(table.name), layout_.own("varve_rejected")),
+          uris));
+  std::unordered_map<std::string, std::string> deleted;  // their CIDs
+  for (const Database::Texts& row : found) {
+    deleted.emplace(row[0], row[1]);
+  }
   const auto is_wanted = [&](const SqlRow& one) {
-    return deleted.empty() || !deleted.contains(fmt::format("{} {}", table.cid_of(one), one.key()));
+    const auto entry = deleted.empty() ? deleted.end() : deleted.find(one.key());
+    return entry == deleted.end() || entry->second != table.cid_of(one);
   };
   const auto others = std::ranges::partition(rows, is_wanted);
   std::ranges::transform(others, std::back_inserter(left_out), &SqlRow::key);

@@ -47,13 +47,13 @@ Result<std::set<std::string>> StatusTimes::outdated(const PendingAccounts& accou
   }
   // A reconcile, the application or an earlier release may have given the account another status.
   const std::string select = fmt::format(
-      "select s.time_us || ' ' || s.did from {} s join {} a on a.did = s.did "
+      "select s.time_us, s.did from {} s join {} a on a.did = s.did "
       "where s.did {} and a.hidden = s.hidden and coalesce(a.status, '') = s.status",
       layout_.own(k_status_times_table), layout_.own("accounts"), database_.dialect().is_key);
-  VARVE_ASSIGN(const auto rows, database_.for_keys(select, repeated));
-  for (const std::string& row : rows) {
-    const auto time_us = base::whole_number<std::int64_t>(row.substr(0, row.find(' ')));
-    const auto account = accounts.find(row.substr(row.find(' ') + 1));
+  VARVE_ASSIGN(const auto rows, database_.query_keys(select, repeated));
+  for (const Database::Texts& row : rows) {
+    const auto time_us = base::whole_number<std::int64_t>(row[0]);
+    const auto account = accounts.find(row[1]);
     if (time_us && account != accounts.end() && account->second.is_outdated_by(*time_us)) {
       dids.insert(account->first);
     }

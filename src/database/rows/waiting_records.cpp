@@ -197,15 +197,14 @@ bool WaitingRecords::is_exporters(const std::string& table) const {
 Result<void> WaitingRecords::add_entries(const std::string& target,
                                          const std::optional<std::string>& key, Entries& entries) {
   VARVE_ASSIGN(const auto rows,
-               database_.run(fmt::format("select table_name || ' ' || uri from {} where "
-                                         "parent = $1{} order by seq",
-                                         name_, key ? " and parent_key = $2" : ""),
-                             key ? Database::Texts{target, *key} : Database::Texts{target}));
-  for (const std::string& row : rows) {
-    const auto table =
-        std::ranges::find(layout_.tables, row.substr(0, row.find(' ')), &Table::name);
+               database_.query(fmt::format("select table_name, uri from {} where "
+                                           "parent = $1{} order by seq",
+                                           name_, key ? " and parent_key = $2" : ""),
+                               key ? Database::Texts{target, *key} : Database::Texts{target}));
+  for (const Database::Texts& row : rows) {
+    const auto table = std::ranges::find(layout_.tables, row[0], &Table::name);
     if (table != layout_.tables.end()) {
-      entries.push_back({&*table, row.substr(row.find(' ') + 1)});
+      entries.push_back({&*table, row[1]});
     }
   }
   return {};

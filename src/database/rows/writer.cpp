@@ -329,12 +329,11 @@ Result<std::unordered_map<std::string, std::string>> DatabaseWriter::stored_cids
   for (const SqlRow& one : rows) {
     uris.push_back(one.key());
   }
-  VARVE_ASSIGN(
-      const auto found,
-      database_.for_keys(fmt::format("select coalesce({}, '') || ' ' || uri from {} where uri {}",
-                                     base::in_quotes(table.cid), base::in_quotes(table.name),
-                                     database_.dialect().is_key),
-                         uris));
+  VARVE_ASSIGN(const auto found,
+               database_.query_keys(
+                   fmt::format("select uri, {} from {} where uri {}", base::in_quotes(table.cid),
+                               base::in_quotes(table.name), database_.dialect().is_key),
+                   uris));
   std::unordered_map<std::string, std::string> cids;
   if (or_waiting && waiting.exists()) {
     VARVE_ASSIGN(const auto awaited,
@@ -343,8 +342,8 @@ Result<std::unordered_map<std::string, std::string>> DatabaseWriter::stored_cids
       cids[uri] = "";
     }
   }
-  for (const std::string& one : found) {
-    cids[one.substr(one.find(' ') + 1)] = one.substr(0, one.find(' '));
+  for (const Database::Texts& row : found) {
+    cids[row[0]] = row[1];
   }
   return cids;
 }

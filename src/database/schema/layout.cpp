@@ -167,11 +167,11 @@ Result<StoredTables> read_listed_tables(Database& database, const std::string& p
     return tables;
   }
   VARVE_ASSIGN(const auto entries,
-               database.run(fmt::format("select table_name || ' ' || definition from {} "
-                                        "where definition like 'uri %'",
-                                        base::in_quotes(list))));
-  for (const std::string& entry : entries) {
-    tables[entry.substr(0, entry.find(' '))] = entry.substr(entry.rfind(' ') + 1);
+               database.query(fmt::format("select table_name, definition from {} "
+                                          "where definition like 'uri %'",
+                                          base::in_quotes(list))));
+  for (const Database::Texts& entry : entries) {
+    tables[entry[0]] = entry[1].substr(entry[1].rfind(' ') + 1);
   }
   return tables;
 }

@@ -9,7 +9,7 @@
 
 #include "base/ensure.hpp"
 #include "base/interrupt.hpp"
-#include "database/gaps/descriptions.hpp"
+#include "database/gaps/store_probe.hpp"
 #include "database/schema/table_binding.hpp"
 #include "exports/export_target.hpp"
 #include "model/table_names.hpp"
@@ -297,7 +297,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
 
   void interrupted(const model::Continuity& how) override {
     if (state_ == State::following) {
-      continues_after(session_.pass(how), State::stopping);
+      continues_after(session_.pass(CursorBreak{how}), State::stopping);
     }
   }
 
@@ -305,29 +305,13 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     if (session_.gaps.state_of(gap) != GapState::unknown) {
       return {};
     }
-    // A gap behind the cursor can also come from a restore, after the database had its changes.
-    VARVE_ASSIGN(const model::GapPlace place, model::place_gap(gap, run_.format, view));
-    if (missed_ != nullptr) {
-      // A poll can read past a source's gap before it sees the list, so the cursor shows nothing.
-      const auto read_us = gap.source.empty() || !place.since_us ? missed_->read_us()
-                                                                 : session_.gaps.ahead_until_us();
-      session_.gaps.note(gap, session_.miss(gap, place, read_us.value_or(INT64_MIN)));
-      return {};
-    }
-    // A gap of no duration stands for the lost rows of a refetch, which the database may have had.
-    const bool has_extent = gap.first || (gap.since_us && gap.since_us != gap.until_us);
-    const bool is_ahead = has_extent && place.after >= reached_.last &&
-                          place.since_us >= session_.gaps.ahead_until_us();
-    VARVE_ASSIGN(const bool is_recorded, has_events_of(gap, run_.format, view));
-    session_.gaps.note(gap, is_ahead && !is_recorded ? GapState::missed : GapState::kept);
-    session_.warn_of_gap(describe_listed_gap(gap),
-                         "; `varve record --refetch gaps` can repair them");
-    return {};
+    StoreProbe probe(run_.format, view);
+    return session_.pass(NewListedGap{probe, gap, reached_});
   }
 
   void add(Finding finding) override {
     if (finding.code != model::k_recorded_gap) {  // listed() and interrupted() report those
-      continues_after(session_.pass(std::move(finding), true), State::stopping);
+      continues_after(session_.pass_finding(std::move(finding), true), State::stopping);
     }
   }
 

@@ -20,7 +20,7 @@ struct DatabaseLoad {
   // Whether a reconcile also removes the rows of which the archive says nothing, if they are not
   // from before its start or from a gap. Never with `guarded_seq`: a refetch of the gap that the
   // archive has lost would look the same.
-  bool removes_absent_rows = session.run.options.trust != Trust::database;
+  bool removes_absent_rows = false;
   bool has_other_filters = false;  // than those with which the tables were filled
   // By table: how many of its rows refresh() has written from the archive's records.
   std::map<std::size_t, std::int64_t> refreshed_rows = {};

@@ -170,7 +170,7 @@ class Resumption {
     if (before) {
       return before;
     }
-    session_.miss(read_us, next.time_us, describe_lost_events(read_us));
+    VARVE_TRY(session_.pass(MissedSpan{read_us, next.time_us, describe_lost_events(read_us)}));
     return model::cursor_before(0, extent_);
   }
 

@@ -7,49 +7,38 @@
 #include <utility>
 #include <vector>
 
-#include "base/json_writer.hpp"
+#include "base/ensure.hpp"
 #include "base/whole_number.hpp"
 #include "database/gaps/descriptions.hpp"
 
 namespace varve::database {
 
-void DatabaseSession::warn_of_gap(const std::string& text, std::string_view remedy) {
-  if (gaps.list(text)) {
-    run.observer.warn(fmt::format(
-        "{}; rows from before that may have missed a deletion or a takedown{}", text, remedy));
+Result<LoadLimits> DatabaseSession::meet(const GapOccasion& occasion) {
+  const DatabaseFacts facts{.ledger = gaps,
+                            .can_fetch = missed.has_value(),
+                            .read_us = missed ? missed->read_us() : std::nullopt,
+                            .committed_us = run.counters.last_time_us,
+                            .trust = run.options.trust,
+                            .allows_gaps = run.options.source.allow_gap,
+                            .archive = run.options.source.path};
+  VARVE_ASSIGN(GapDecision decision, decide(facts, occasion));
+  for (const std::string& warning : decision.warnings) {
+    run.observer.warn(warning);
   }
+  if (decision.refusal) {
+    return std::unexpected(*std::move(decision.refusal));
+  }
+  static_cast<KnownGaps&>(gaps) = std::move(decision.ledger);
+  VARVE_ENSURE(missed || decision.fetches.empty());
+  for (const MissedSpan& span : decision.fetches) {
+    missed->add(span.since_us, span.until_us, span.description);
+  }
+  return decision.load;
 }
 
-void DatabaseSession::miss(std::int64_t since_us, std::optional<std::int64_t> until_us,
-                           const std::string& text) {
-  warn_of_gap(text, "; that time is fetched again if a server still has it");
-  if (missed) {
-    missed->add(since_us, until_us, text);
-  }
-}
-
-GapState DatabaseSession::miss(const model::LogGap& gap, const model::GapPlace& place,
-                               std::int64_t read_us) {
-  if (place.until_us && *place.until_us <= read_us && place.since_us < read_us) {
-    return GapState::kept;
-  }
-  miss(std::max(place.since_us.value_or(read_us), read_us), place.until_us,
-       describe_listed_gap(gap));
-  return GapState::missed;
-}
-
-Result<void> DatabaseSession::pass_with_keeper(const model::Continuity& how, std::int64_t read_us) {
-  using enum model::Continuity::Kind;
-  if (how.kind == missing || (how.kind == hole && how.gap.recorded)) {
-    gaps.note({how.gap, model::GapOrigin::own_loss}, GapState::missed);
-    miss(read_us, std::nullopt, describe_break(how));
-    return {};
-  }
-  if (how.kind == hole) {
-    return std::unexpected(how.error(run.options.source.path));
-  }
-  // The next connection finds its place by time.
-  return fail(ErrorCode::locked, model::k_went_back_reason, how.text(), run.options.source.path);
+Result<void> DatabaseSession::pass(const GapOccasion& occasion) {
+  VARVE_TRY(meet(occasion));
+  return {};
 }
 
 void remember_losses(DatabaseSession& session, const model::Cursor& cursor) {
@@ -70,54 +59,7 @@ void remember_losses(DatabaseSession& session, const model::Cursor& cursor) {
   }
 }
 
-Result<bool> has_events_of(const model::LogGap& gap, const Format& format, StoreView& log) {
-  if (gap.source.empty() || !gap.since_us || !gap.until_us || *gap.since_us >= *gap.until_us) {
-    return false;
-  }
-  // Times need not ascend, so the numbers must fit too.
-  const Predicate within{gap.first, gap.last, *gap.since_us + 1, gap.until_us, {}};
-  VARVE_ASSIGN(const auto row, model::cursor_of_first(within, format, log));
-  return row.has_value();
-}
-
-std::string refetch_advice(const model::Continuity& how, std::int64_t last_time_us) {
-  std::string advice;
-  if (how.kind == model::Continuity::Kind::missing && last_time_us != 0) {
-    advice =
-        ". To fetch the missed changes, first run the recorder once with --refetch all --since ";
-    base::append_rfc3339(advice, last_time_us);
-  }
-  return advice;
-}
-
-Result<void> DatabaseSession::pass(const model::Continuity& how) {
-  using enum model::Continuity::Kind;
-  if (missed) {
-    return pass_with_keeper(how, missed->read_us().value_or(INT64_MIN));
-  }
-  if ((how.kind == missing || how.kind == hole) && run.options.source.allow_gap) {
-    const model::LogGap gap{how.gap, model::GapOrigin::own_loss};
-    if (gaps.state_of(gap) == GapState::unknown) {
-      const bool has_read = gaps.ahead_until_us() > run.counters.last_time_us.load();
-      gaps.note(gap, has_read ? GapState::kept : GapState::missed);
-    }
-    warn_of_gap(describe_break(how));
-    return {};
-  }
-  Error error = how.error(run.options.source.path);
-  error.message +=
-      how.kind == hole && !how.gap.recorded
-          ? "; put the segment back, run `varve repair`, or pass --allow-gap to continue without it"
-      : how.kind == hole
-          ? "; pass --allow-gap to continue, and `varve record --refetch gaps` can then repair "
-            "the rows"
-          : "; let the recorder catch up, then run this command once with --reconcile "
-            "--trust-database; --reconcile alone undoes the changes that the archive lacks";
-  error.message += refetch_advice(how, run.counters.last_time_us);
-  return std::unexpected(std::move(error));
-}
-
-Result<void> DatabaseSession::pass(Finding finding, bool may_skip_damage) {
+Result<void> DatabaseSession::pass_finding(Finding finding, bool may_skip_damage) {
   if (finding.verdict == Verdict::torn ||
       !reported.insert(fmt::format("{} {} {}", finding.file, finding.offset, finding.message))
            .second) {
@@ -127,7 +69,7 @@ Result<void> DatabaseSession::pass(Finding finding, bool may_skip_damage) {
   Result<void> passed;
   if (finding.severity == Severity::error && run.options.source.allow_gap && may_skip_damage) {
     run.verdict = worse(run.verdict, finding.verdict);
-    warn_of_gap(describe_damage(finding));
+    passed = pass(SkippedDamage{describe_damage(finding)});
   } else if (finding.severity == Severity::error) {
     passed = fail(error_code(finding.verdict), finding.code,
                   std::string("the export stopped before the damage; repair the archive") +

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "database/export_database.hpp"
-#include "database/gaps/gaps.hpp"
+#include "database/gaps/decision.hpp"
 #include "database/gaps/missed_times.hpp"
 #include "database/rows/writer.hpp"
 
@@ -38,16 +38,10 @@ struct DatabaseSession {
   // By table, after set_up(): TableEntry::unchecked_until_us.
   std::vector<std::optional<std::int64_t>> unchecked_until_us = {};
 
-  // Warns of changes that the database may lack, and lists them with the next commit.
-  void warn_of_gap(const std::string& text, std::string_view remedy = "");
-  // The same, and with a keeper it opens that time.
-  void miss(std::int64_t since_us, std::optional<std::int64_t> until_us, const std::string& text);
-  // Does so for the part of a listed gap after `read_us`, and returns the gap's state.
-  GapState miss(const model::LogGap& gap, const model::GapPlace& place, std::int64_t read_us);
-  // These two fail if the export must stop there.
-  Result<void> pass(const model::Continuity& how);
-  Result<void> pass(Finding finding, bool may_skip_damage);
-  Result<void> pass_with_keeper(const model::Continuity& how, std::int64_t read_us);
+  // Applies what decide() says, for the next commit. All three fail if the export must stop there.
+  Result<LoadLimits> meet(const GapOccasion& occasion);
+  Result<void> pass(const GapOccasion& occasion);
+  Result<void> pass_finding(Finding finding, bool may_skip_damage);
   // Ends the transaction, which has stored `cursor`.
   Result<void> commit(const model::Cursor& cursor);
   void report_invalid_if_due();
@@ -70,14 +64,6 @@ Result<void> recall_last_events(DatabaseSession& session, const model::Cursor& c
 // Notes the archive's losses behind the cursor. The feed never meets them, and the archive may lose
 // its list before a load needs it.
 void remember_losses(DatabaseSession& session, const model::Cursor& cursor);
-
-// Whether the log has events from within a source's gap. It stays listed when a recorder gets them
-// after a lost end or a restore, so a database that passes it has not missed them.
-Result<bool> has_events_of(const model::LogGap& gap, const Format& format, StoreView& log);
-
-// A further sentence if events expired before the database read them, and otherwise nothing.
-// `last_time_us` is the time of its last event, or 0.
-std::string refetch_advice(const model::Continuity& how, std::int64_t last_time_us);
 
 // `source` is a quoted name, or a subquery with an alias.
 Result<std::int64_t> count_rows(Database& database, const std::string& source);

@@ -93,7 +93,7 @@ class DatabaseSetUp final : private FindingSink {
     } else {
       remember_losses(session_, reached_);
     }
-    miss_account_pause();
+    VARVE_TRY(miss_account_pause());
     if (options_.dry_run) {
       VARVE_TRY(database_.run("rollback"));
       VARVE_TRY(database_.run("begin"));  // it writes only temporary tables
@@ -234,15 +234,16 @@ class DatabaseSetUp final : private FindingSink {
   }
 
   // Every table has kept the rows of the other accounts, including those that were deleted since.
-  void miss_account_pause() {
+  Result<void> miss_account_pause() {
     const auto pause = session_.missed ? options_.keeper->account_pause() : std::nullopt;
     if (!pause) {
-      return;
+      return {};
     }
     const std::string text = describe_account_pause(*pause);
-    if (!session_.missed->has(text)) {  // or the part that has been fetched would open again
-      session_.miss(pause->since_us, pause->until_us, text);
+    if (session_.missed->has(text)) {
+      return {};  // or the part that has been fetched would open again
     }
+    return session_.pass(MissedSpan{pause->since_us, pause->until_us, text});
   }
 
   bool lacks_delivered() const {
@@ -308,11 +309,10 @@ class DatabaseSetUp final : private FindingSink {
 
   void add(Finding finding) override {
     // The tables hold the state, although a load also reads the log, which warns of every gap.
-    if (finding.code == model::k_recorded_gap &&
-        load_plan_.settled_gaps.contains(finding.message)) {
+    if (load_plan_.settles(finding)) {
       return;
     }
-    if (auto passed = session_.pass(std::move(finding), may_skip_damage_); damage_) {
+    if (auto passed = session_.pass_finding(std::move(finding), may_skip_damage_); damage_) {
       damage_ = std::move(passed);
     }
   }

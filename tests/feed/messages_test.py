@@ -23,7 +23,7 @@ SOURCES = """
 NEVER_PRINTED = {
     "a feed has a text of its own there, or none": [
         ("database.hpp", "another `varve export"), ("postgres.cpp", "--url"),
-        ("postgres.cpp", "--to postgres"), ("session.cpp", "first run the recorder"),
+        ("postgres.cpp", "--to postgres"), ("decision.cpp", "first run the recorder"),
         ("history_job.cpp", "a later --since"), ("history_job.cpp", "needs no key"),
         ("history_keeper_accounts.cpp", "--history-from"), ("record.cpp", "--kind account"),
         ("record.cpp", "--kind delete"), ("recorder_history.cpp", "`record --refetch gaps`"),
@@ -31,9 +31,10 @@ NEVER_PRINTED = {
     ],
     "a feed passes every gap, and repairs damage": [
         ("recorder_history.cpp", "the damaged rows"), ("recorder_history.cpp", "without them"),
-        ("follow.cpp", "--allow-gap"), ("database_feed.cpp", "can repair them"),
-        ("session.cpp", "put the segment back"), ("session.cpp", "can then repair"),
-        ("session.cpp", "skip the damaged rows"), ("load_plan.cpp", "the database has read them"),
+        ("follow.cpp", "--allow-gap"), ("decision.cpp", "can repair them"),
+        ("decision.cpp", "put the segment back"), ("decision.cpp", "can then repair"),
+        ("session.cpp", "skip the damaged rows"),
+        ("load_decision.cpp", "the database has read them"),
         ("scan_state.cpp", "put the segment back"),
     ],
     "it answers an option or a command that a feed does not have": [

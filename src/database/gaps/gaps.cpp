@@ -43,19 +43,6 @@ std::optional<model::Gap> bounds_of_release_0_4(std::string_view description) {
 
 }  // namespace
 
-GapRule judge_gap(const GapCase& gap) {
-  using enum model::Continuity::Kind;
-  // A restore may also have undone a refetch of a gap that was missed.
-  const bool is_restored = gap.cursor == went_back || gap.cursor == another_store;
-  if (!gap.is_behind || gap.trust == Trust::archive ||
-      (gap.known == GapState::missed && !is_restored)) {
-    return GapRule::pass;
-  }
-  const bool needs_a_choice = gap.origin == model::GapOrigin::own_loss &&
-                              gap.known == GapState::unknown && gap.cursor != another_store;
-  return needs_a_choice && gap.trust == Trust::neither ? GapRule::refuse : GapRule::guard;
-}
-
 Result<void> GapLedger::read() {
   VARVE_ASSIGN(const auto rows,
                database_.query("select bounds, state from " + layout_.own("varve_gap_bounds")));
@@ -84,7 +71,7 @@ Result<void> GapLedger::read() {
   return {};
 }
 
-GapState GapLedger::state_of(const model::LogGap& gap) const {
+GapState KnownGaps::state_of(const model::LogGap& gap) const {
   const model::Gap bounds = stored_bounds(gap);
   GapState state = GapState::unknown;
   for (const auto& [key, entry] : entries_) {
@@ -99,7 +86,7 @@ GapState GapLedger::state_of(const model::LogGap& gap) const {
   return state;
 }
 
-void GapLedger::note(const model::LogGap& gap, GapState state) {
+void KnownGaps::note(const model::LogGap& gap, GapState state) {
   const auto word = [](const auto& bound) { return bound ? std::to_string(*bound) : "-"; };
   const model::Gap bounds = stored_bounds(gap);
   const std::string key =
@@ -109,7 +96,7 @@ void GapLedger::note(const model::LogGap& gap, GapState state) {
   changed_.insert(key);
 }
 
-std::vector<model::Gap> GapLedger::possibly_read() const {
+std::vector<model::Gap> KnownGaps::possibly_read() const {
   std::vector<model::Gap> gaps;
   for (const auto& [key, entry] : entries_) {
     const model::Gap& gap = entry.bounds;
@@ -121,7 +108,7 @@ std::vector<model::Gap> GapLedger::possibly_read() const {
   return gaps;
 }
 
-std::optional<std::int64_t> GapLedger::ahead_until_us() const {
+std::optional<std::int64_t> KnownGaps::ahead_until_us() const {
   std::optional<std::int64_t> until_us;
   for (const auto& [key, entry] : entries_) {
     if (entry.state == GapState::kept && !entry.bounds.first && !entry.bounds.since_us) {
@@ -131,12 +118,12 @@ std::optional<std::int64_t> GapLedger::ahead_until_us() const {
   return until_us;
 }
 
-void GapLedger::note_ahead_until(std::int64_t time_us) {
+void KnownGaps::note_ahead_until(std::int64_t time_us) {
   note({{.until_us = time_us}, model::GapOrigin::source}, GapState::kept);
 }
 
 // The entries stay, because an empty table is that of release 0.4.
-void GapLedger::forget_states() {
+void KnownGaps::forget_states() {
   for (auto& [key, entry] : entries_) {
     entry.state = GapState::unknown;
     changed_.insert(key);

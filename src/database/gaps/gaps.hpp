@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// What a database knows about its archive's gaps, and what a load may conclude across one.
+// What a database knows about its archive's gaps. decision.hpp draws the conclusions.
 //
 // A gap that the database has missed leaves it as ignorant as the archive. In any other gap, the
 // database may have read edits and deletions that the archive has lost, so nothing that the archive
@@ -10,7 +10,6 @@
 #include <set>
 #include <vector>
 
-#include "database/interface/options.hpp"
 #include "database/schema/layout.hpp"
 #include "model/gap_list.hpp"
 
@@ -18,26 +17,9 @@ namespace varve::database {
 
 enum class GapState : std::uint8_t { unknown, missed, kept };
 
-struct GapCase {
-  model::GapOrigin origin = model::GapOrigin::source;
-  GapState known = GapState::unknown;
-  bool is_behind = false;  // it starts before the database's place
-  model::Continuity::Kind cursor = model::Continuity::Kind::continues;
-  Trust trust = Trust::neither;
-};
-enum class GapRule : std::uint8_t { pass, guard, refuse };
-
-// `guard`: the load must leave the rows from before the gap as they are.
-GapRule judge_gap(const GapCase& gap);
-
-// The tables varve_gaps, for people, and varve_gap_bounds, for decisions. All calls run in the
-// caller's transaction. Both arguments outlive the object.
-class GapLedger {
+// A plain value, which also knows what it has gained since it was stored.
+class KnownGaps {
  public:
-  GapLedger(Database& database, const DatabaseLayout& layout)
-      : database_(database), layout_(layout) {}
-
-  Result<void> read();
   GapState state_of(const model::LogGap& gap) const;
   void note(const model::LogGap& gap, GapState state);
   // The bounds of the noted gaps whose changes the database may have, listed or not.
@@ -48,24 +30,36 @@ class GapLedger {
   void note_ahead_until(std::int64_t time_us);
   // For a load, which may bring the rows of a gap that has been filled since.
   void forget_states();
-  // False if the description awaits write() already.
+  // False if the description awaits GapLedger::write() already.
   bool list(const std::string& description) { return descriptions_.insert(description).second; }
 
   bool has_news() const { return !descriptions_.empty() || !changed_.empty(); }
-  // Returns the number of descriptions that varve_gaps did not have.
-  Result<std::int64_t> write();
 
- private:
+ protected:
   struct Entry {
     model::Gap bounds;
     GapState state = GapState::unknown;
   };
 
-  Database& database_;
-  const DatabaseLayout& layout_;
   std::map<std::string, Entry> entries_;  // by their stored bounds
   std::set<std::string> changed_;
   std::set<std::string> descriptions_;
+};
+
+// The tables varve_gaps, for people, and varve_gap_bounds, for decisions. All calls run in the
+// caller's transaction. Both arguments outlive the object.
+class GapLedger : public KnownGaps {
+ public:
+  GapLedger(Database& database, const DatabaseLayout& layout)
+      : database_(database), layout_(layout) {}
+
+  Result<void> read();
+  // Returns the number of descriptions that varve_gaps did not have.
+  Result<std::int64_t> write();
+
+ private:
+  Database& database_;
+  const DatabaseLayout& layout_;
 };
 
 }  // namespace varve::database

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The parts of decide() that a load shares with the feed.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "database/gaps/decision.hpp"
+
+namespace varve::database {
+
+// Each call adds to `decision`, whose ledger is the current one.
+struct GapDecider {
+  const DatabaseFacts& facts;
+  GapDecision decision{facts.ledger};
+
+  // Lists the gap for people, and warns unless it was just listed.
+  void report(const std::string& description, std::string_view remedy = "");
+  // The same, and it has that time fetched if it can.
+  void miss(const MissedSpan& span);
+  // Does so for the part of a listed gap after `read_us`, and returns the gap's state.
+  GapState miss_after(std::int64_t read_us, const model::LogGap& gap, const model::GapPlace& place);
+  // Passes the break, or refuses.
+  void pass(const model::Continuity& how);
+};
+
+// See load_decision.cpp.
+Result<void> decide_load(GapDecider& decider, const PlannedLoad& load);
+
+// Whether the log has events from within a source's gap. It stays listed when a recorder gets them
+// after a lost end or a restore, so a database that passes it has not missed them.
+Result<bool> has_events_of(const model::LogGap& gap, ArchiveProbe& probe);
+
+// A further sentence if events expired before the database read them, and otherwise nothing.
+// `last_time_us` is the time of its last event, or 0.
+std::string refetch_advice(const model::Continuity& how, std::int64_t last_time_us);
+
+}  // namespace varve::database

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "arena/log/bare_reader.hpp"
+#include "model/repair_advice.hpp"
 
 namespace varve::arena {
 
@@ -209,7 +210,7 @@ Result<void> OwnReader::read_alone(std::uint64_t number, Cursor& cursor) const {
   if (!record) {
     return fail(ErrorCode::damaged, "early-end",
                 "the log's files end before record " + std::to_string(number) +
-                    ", which was appended; run `varve repair`",
+                    ", which was appended; run `" + model::repair_command(path_) + '`',
                 path_);
   }
   cursor.copied_payload.assign(record->payload.begin(), record->payload.end());

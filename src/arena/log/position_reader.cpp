@@ -11,6 +11,7 @@
 #include "arena/read/findings.hpp"
 #include "arena/read/side_files.hpp"
 #include "io/same_state.hpp"
+#include "model/repair_advice.hpp"
 
 namespace varve::arena {
 
@@ -35,8 +36,8 @@ Result<void> require_frames_up_to_start(const StoreMap& map, const std::string& 
   VARVE_ASSIGN(const auto frames, frames_before(*image, map.start.place.offset));
   if (!frames) {
     return fail(ErrorCode::damaged, "early-end",
-                "a segment ends before the log's first record, so records may be missing; run "
-                "`varve repair`",
+                "a segment ends before the log's first record, so records may be missing; run `" +
+                    model::repair_command(path) + '`',
                 path);
   }
   return {};

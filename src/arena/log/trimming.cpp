@@ -20,6 +20,7 @@
 #include "arena/write/superseded.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/take_after.hpp"
+#include "model/repair_advice.hpp"
 
 namespace varve::arena {
 
@@ -321,7 +322,8 @@ Result<std::unique_ptr<io::Directory>> Journal::Impl::open_generation() const {
 std::unexpected<Error> Journal::Impl::uncountable(const RecordMark& at) const {
   auto error = fail(ErrorCode::damaged, "corrupt-frame",
                     "a frame of " + segment_name(at.place.segment) +
-                        " is corrupt, so later records have no numbers; run `varve repair`",
+                        " is corrupt, so later records have no numbers; run `" +
+                        model::repair_command(path) + '`',
                     path);
   error.error().offset = at.place.offset;
   return error;
@@ -476,7 +478,8 @@ Result<ConsumedRecords> Journal::drop_consumed() {
         out.obstacle = fail(ErrorCode::damaged, "corrupt-frame",
                             "the record before the place of consumer " + file.name +
                                 " is damaged, so nothing is dropped until it commits a later one; "
-                                "run `varve repair`",
+                                "run `" +
+                                model::repair_command(impl_->path) + '`',
                             impl_->path)
                            .error();
       }

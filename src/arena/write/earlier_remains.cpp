@@ -4,6 +4,7 @@
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_frames.hpp"
+#include "model/repair_advice.hpp"
 
 namespace varve::arena {
 
@@ -21,7 +22,8 @@ Error hurt_header(const SegmentContext& segment, const HeaderSummary& headers) {
 std::unexpected<Error> hidden_frames_error(const StoreMap& map, std::size_t position) {
   return fail(ErrorCode::damaged, "frames-behind-end",
               "a valid frame follows the end of the log in " + map.segments[position].name +
-                  ", and `varve repair` shows how to keep it; --discard-frames-behind-end saves a "
+                  ", and `" + model::repair_command(map.path) +
+                  "` shows how to keep it; --discard-frames-behind-end saves a "
                   "copy and clears it",
               map.path);
 }

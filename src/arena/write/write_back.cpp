@@ -15,6 +15,7 @@
 #include "io/publish.hpp"
 #include "io/take_after.hpp"
 #include "io/zero_ahead.hpp"
+#include "model/repair_advice.hpp"
 
 namespace varve::arena {
 
@@ -100,9 +101,10 @@ Result<void> allow_cut(const StoreMap& map, const SegmentImage& image, WriteBack
     auto error =
         fail(ErrorCode::damaged, "corrupt-committed",
              fmt::format("the record here is damaged or missing, although {} shows that it "
-                         "was durable; run `varve repair`",
+                         "was durable; run `{}`",
                          loss == TailLoss::before_committed_end ? k_committed_end_name
-                                                                : k_first_record_name),
+                                                                : k_first_record_name,
+                         model::repair_command(map.path)),
              image.file().path());
     error.error().offset = tail.end;
     return error;
@@ -209,7 +211,8 @@ Result<WriteBackPlan> plan_write_back(const StoreMap& map, const WalkOptions& op
   if (!tail && tail.error().code == ErrorCode::damaged && broken == BrokenTail::refuse &&
       map.store_is_arena && plan_write_back(map, options, BrokenTail::cut)) {
     tail.error().message +=
-        "; this may only be a batch that a power failure has interrupted; run `varve repair`";
+        "; this may only be a batch that a power failure has interrupted; run `" +
+        model::repair_command(map.path) + '`';
   }
   VARVE_ASSIGN(plan.tail, std::move(tail));
   const std::uint64_t needed =

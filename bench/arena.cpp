@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "bench/arena_appends.hpp"
 #include "bench/arena_consensus.hpp"
 #include "bench/arena_consumer.hpp"
 #include "bench/arena_logs.hpp"
@@ -192,6 +193,9 @@ int main(int argc, char** argv) {
       appends.shared(runner);
     }
   }
+  bench::synced_records(runner, directory, 4 << 10, "4 KB");
+  bench::synced_records(runner, directory, 1 << 20, "1 MB");
+  bench::appends_during_syncs(runner, directory);
   bench::verify(runner, directory);
   bench::open_ten_gib(runner, directory);
   bench::open_after_crash(runner, directory);

@@ -34,6 +34,7 @@ class RocksLog {
     options.sync = sync;
     must(db_->Put(options, std::to_string(next_++), record).ok(), "rocksdb put");
   }
+  void sync() { must(db_->SyncWAL().ok(), "rocksdb sync"); }
 
  private:
   std::unique_ptr<rocksdb::DB> db_;

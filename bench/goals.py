@@ -50,6 +50,10 @@ RATIOS = [
       for kind, ending, journal in (
           ("outbox, batches of", f" {batch}, 0 waiting", "log, lazy drop"),
           ("outbox with a consumer process, batches of", f" {batch}", "log, standalone"))),
+    ("arena: synced records of 1 MB, in processor time, compared with LMDB", 1 / 1.3,
+     ("arena", "synced records of 1 MB", "processor time"), "varve::Log", "LMDB"),
+    ("arena: unsynced appends while another thread syncs, compared with RocksDB", 1,
+     ("arena", "unsynced appends of 100 B", ""), "varve::Log", "RocksDB"),
     ("arena: opening after a crash, a million records, beside LevelDB", 1,
      ARENA_OPEN, "arena, to append", "LevelDB"),
     ("arena: read at a position, 100,000 records, compared with `pread`", 0.33,

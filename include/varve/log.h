@@ -86,7 +86,8 @@ varve_wal_code varve_wal_append_batch(varve_wal* log, const varve_wal_bytes* rec
                                       uint64_t expected, uint64_t* number, varve_wal_error* error);
 
 /* As varve_wal_append(), but without a sync. The record survives a crash of the process at once,
- * and a power failure after the next sync. This handle's reads see it at once. Since 0.8. */
+ * and a power failure after the next sync. This handle's reads see it at once. It does not wait
+ * for another thread's varve_wal_sync(). Since 0.8. */
 varve_wal_code varve_wal_append_unsynced(varve_wal* log, const void* data, size_t size,
                                          uint64_t expected, uint64_t* number,
                                          varve_wal_error* error);

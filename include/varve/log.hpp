@@ -55,6 +55,7 @@ class Log {
                                                    std::optional<std::uint64_t> expected = {});
   // As append(), but without a sync. The record survives a crash of the process at once, and a
   // power failure after the next sync(), append() or close(). This object's reads see it at once.
+  // It does not wait for another thread's sync().
   [[nodiscard]] Result<std::uint64_t> append_unsynced(std::string_view record,
                                                       std::optional<std::uint64_t> expected = {});
   // Makes all earlier appends durable.

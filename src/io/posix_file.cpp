@@ -13,6 +13,7 @@
 
 #include "base/interrupt.hpp"
 #include "base/reasons.hpp"
+#include "io/concurrent_sync.hpp"
 #include "io/fallbacks.hpp"
 #include "io/fork.hpp"
 #include "io/modified_time.hpp"
@@ -78,7 +79,7 @@ FileIdentity identity_from(const struct stat& info) {
 
 namespace {
 
-class PosixFile final : public SystemFile, public SettableTime {
+class PosixFile final : public SystemFile, public SettableTime, public ConcurrentSync {
  public:
   PosixFile(Descriptor descriptor, std::string path, const std::string& origin,
             const FileIdentity& opened, std::uint64_t forks)
@@ -220,6 +221,12 @@ class PosixFile final : public SystemFile, public SettableTime {
   Result<void> data_sync() override {
     unsynced_ = false;
     return change("sync", [&] { return ::fdatasync(fd()); });
+  }
+  Result<void> data_sync_concurrently() const override {
+    if (::fdatasync(fd()) != 0) {
+      return fail_errno(errno, "sync", path_);
+    }
+    return {};
   }
 
   Result<FileIdentity> identity() const override {

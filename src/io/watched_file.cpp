@@ -54,6 +54,13 @@ class WatchedFile final : public ForwardingFile {
   }
   bool poisoned() const override { return replaced_ || inner().poisoned(); }
 
+  Result<void> after_sync() {
+    VARVE_ASSIGN(const bool at_path, inner().is_at_path());
+    replaced_ = replaced_ || !at_path;
+    changed_since_sync_ = false;
+    return refuse_if_replaced();
+  }
+
  private:
   Result<void> refuse_if_replaced() const {
     if (!replaced_) {
@@ -88,13 +95,6 @@ class WatchedFile final : public ForwardingFile {
                               std::span(sample_).first(sample_bytes_));
   }
 
-  Result<void> after_sync() {
-    VARVE_ASSIGN(const bool at_path, inner().is_at_path());
-    replaced_ = !at_path;
-    changed_since_sync_ = false;
-    return refuse_if_replaced();
-  }
-
   using Sample = std::array<std::byte, 64>;
 
   std::optional<std::uint64_t> opened_bytes_;
@@ -110,6 +110,10 @@ class WatchedFile final : public ForwardingFile {
 Result<std::unique_ptr<File>> watch_for_replacement(std::unique_ptr<File> file) {
   VARVE_ASSIGN(const FileIdentity now, file->identity());
   return std::make_unique<WatchedFile>(std::move(file), now.size_bytes);
+}
+
+Result<void> check_after_sync(File& watched) {
+  return dynamic_cast<WatchedFile&>(watched).after_sync();
 }
 
 }  // namespace varve::io

@@ -18,4 +18,8 @@ inline constexpr const char* k_replaced_reason = "replaced";
 // The cost is one stat and one small read per sync.
 Result<std::unique_ptr<File>> watch_for_replacement(std::unique_ptr<File> file);
 
+// The check that follows a sync, for one that bypassed the wrapper (io/concurrent_sync.hpp).
+// `watched` comes from watch_for_replacement().
+Result<void> check_after_sync(File& watched);
+
 }  // namespace varve::io

@@ -248,7 +248,13 @@ void SimulatedFileSystem::Core::set_modified_time(InodeNumber inode, std::int64_
   issue(simulated::time_effect(inode, time_ns));
 }
 
-void SimulatedFileSystem::Core::make_durable(InodeNumber inode, Synced synced) {
+std::size_t SimulatedFileSystem::Core::effect_count() const {
+  const auto held = lock();
+  return recording_.effects.size();
+}
+
+void SimulatedFileSystem::Core::make_durable(InodeNumber inode, Synced synced,
+                                             std::size_t covered) {
   const auto found = pending_.find(inode);
   if (found == pending_.end()) {
     return;
@@ -258,7 +264,7 @@ void SimulatedFileSystem::Core::make_durable(InodeNumber inode, Synced synced) {
   const std::vector<std::uint32_t> pending = std::move(found->second);
   pending_.erase(found);
   for (const std::uint32_t index : pending) {
-    if (synced == Synced::data && sets_time(recording_.effects[index])) {
+    if (index >= covered || (synced == Synced::data && sets_time(recording_.effects[index]))) {
       pending_[inode].push_back(index);
       continue;
     }

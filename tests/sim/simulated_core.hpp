@@ -60,7 +60,9 @@ class SimulatedFileSystem::Core {
                    const std::string& to, bool replace) const;
 
   enum class Synced : std::uint8_t { all, data };  // `data` omits a time that was set
-  void make_durable(InodeNumber inode, Synced synced = Synced::all);
+  // Only the effects among the first `covered` of the recording become durable.
+  void make_durable(InodeNumber inode, Synced synced = Synced::all, std::size_t covered = SIZE_MAX);
+  std::size_t effect_count() const;  // takes the lock
   void lose(InodeNumber inode);
   void settle();
   void mark(std::uint64_t value, std::uint32_t slot = 0);

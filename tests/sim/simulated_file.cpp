@@ -2,6 +2,7 @@
 // Open files of the simulated file system.
 #include <cerrno>
 
+#include "io/concurrent_sync.hpp"
 #include "io/fallbacks.hpp"
 #include "io/modified_time.hpp"
 #include "tests/sim/simulated_core.hpp"
@@ -14,7 +15,7 @@ namespace {
 constexpr std::uint64_t k_largest_file_bytes = std::uint64_t{1} << 43;
 constexpr std::uint64_t k_largest_allocation_bytes = std::uint64_t{1} << 30;
 
-class SimulatedFile final : public File, public SettableTime {
+class SimulatedFile final : public File, public SettableTime, public ConcurrentSync {
  public:
   using Core = SimulatedFileSystem::Core;
 
@@ -142,6 +143,18 @@ class SimulatedFile final : public File, public SettableTime {
 
   Result<void> sync() override { return sync_as(Core::Synced::all); }
   Result<void> data_sync() override { return sync_as(Core::Synced::data); }
+  // What is written from the hook on, and so during the call, does not become durable.
+  Result<void> data_sync_concurrently() const override {
+    const std::size_t covered = core_->effect_count();
+    const auto fault = core_->begin(CallKind::sync, path_);
+    const auto held = core_->lock();
+    if (fault) {
+      core_->lose(inode_);
+      return fail_errno(errno_of(*fault), "sync", path_);
+    }
+    core_->make_durable(inode_, Core::Synced::data, covered);
+    return {};
+  }
 
   Result<FileIdentity> identity() const override {
     VARVE_TRY(announce(CallKind::identity, "stat"));

@@ -254,6 +254,7 @@ Result<void> GenerationChange::finish() {
 Result<void> GenerationChange::take_over() {
   const base::MutexLock held(journal_.tail_mutex);
   VARVE_TRY(journal_.write_waiting());
+  VARVE_TRY(journal_.writer_guard.run([&log = *journal_.writer] { return log.await_sync(); }));
   VARVE_TRY(finish());
   if (notes_committed_end_) {
     VARVE_TRY(writer_->begin_committed_end(is_urgent_ ? Durability::written : Durability::synced));

@@ -42,7 +42,8 @@ Journal::Impl::Impl(io::FileSystem& file_system, std::string store_path,
       engine(engine_calls),
       environment(options.environment != nullptr ? *options.environment : io::system_environment()),
       writer_guard(path),
-      queue([this](std::span<Item* const> batch) { return commit(batch); }) {}
+      queue([this](std::span<Item* const> batch) { return commit(batch); }),
+      sync_queue([this](std::span<Result<void>* const> callers) { return sync_for(callers); }) {}
 
 Journal::Impl::~Impl() {
   if (writer && !dead) {
@@ -330,11 +331,23 @@ Result<void> Journal::Impl::flush() {
 }
 
 Result<void> Journal::Impl::sync() {
-  return writer_guard.run(tail_mutex, [this]() -> Result<void> {
-    tail_mutex.assume_held();
+  Result<void> outcome;
+  VARVE_TRY(writer_guard.run([&] { return sync_queue.submit(outcome); }));
+  return outcome;
+}
+
+// A failure does not poison the queue, so that later callers get the journal's own refusal.
+Result<void> Journal::Impl::sync_for(std::span<Result<void>* const> callers) {
+  const Result<void> outcome = writer_guard.run([this]() -> Result<void> {
+    base::MutexLock held(tail_mutex);
     VARVE_TRY(refuse_if_dead());
-    return writer->sync();
+    const std::shared_ptr<LogWriter> syncing = writer;
+    return syncing->sync_unlocked(held);
   });
+  for (Result<void>* const caller : callers) {
+    *caller = outcome;
+  }
+  return {};
 }
 
 Result<void> Journal::Impl::close() {
@@ -345,6 +358,9 @@ Result<void> Journal::Impl::close() {
   Result<void> synced;
   if (!dead) {
     synced = writer_guard.run([&log = *writer] { return log.sync(); });
+  }
+  if (writer && (dead || !synced)) {
+    writer->poison();  // a sync in progress must write nothing once the store's lock is released
   }
   writer.reset();
   lock.reset();

@@ -176,7 +176,8 @@ class Journal::Impl {
   std::unique_ptr<OwnReader> own_reader;  // null until read_own_records()
 
   mutable base::Mutex tail_mutex;
-  std::unique_ptr<LogWriter> writer VARVE_GUARDED_BY(tail_mutex);
+  // Shared with a sync that has released the lock.
+  std::shared_ptr<LogWriter> writer VARVE_GUARDED_BY(tail_mutex);
   std::string generation VARVE_GUARDED_BY(tail_mutex);  // the name of the live directory
   std::uint64_t generation_hash VARVE_GUARDED_BY(tail_mutex) = 0;
   std::uint64_t first_number VARVE_GUARDED_BY(tail_mutex) = 0;  // of its first frame
@@ -193,6 +194,8 @@ class Journal::Impl {
   bool dead VARVE_GUARDED_BY(tail_mutex) = false;
 
   io::GroupCommit<Item> queue;
+  // The callers of sync() share one that begins after their calls. Each item receives its outcome.
+  io::GroupCommit<Result<void>> sync_queue;
   // These three guard no member. They are taken in this order, and before tail_mutex.
   std::mutex trim_mutex;                      // drops and truncations take turns
   std::mutex compaction_mutex;                // its holder alone replaces the generation
@@ -204,6 +207,7 @@ class Journal::Impl {
 
  private:
   Result<void> commit(std::span<Item* const> batch);
+  Result<void> sync_for(std::span<Result<void>* const> callers);
   Result<void> prepare_commit(std::span<Item* const> batch) VARVE_REQUIRES(tail_mutex);
   void count_frame(const Item& item, LogPlace place) VARVE_REQUIRES(tail_mutex);
   Result<void> submit(std::span<Item> items);

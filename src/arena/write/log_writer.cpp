@@ -8,6 +8,7 @@
 
 #include "arena/codec/manifest.hpp"
 #include "base/endian.hpp"
+#include "io/concurrent_sync.hpp"
 #include "io/lacks_descriptors.hpp"
 #include "io/take_after.hpp"
 #include "io/watched_file.hpp"
@@ -20,6 +21,10 @@ namespace {
 constexpr std::size_t k_max_pending_bytes = std::size_t{4} << 20;
 constexpr std::uint64_t k_min_limit_bytes = std::uint64_t{4} << 20;
 constexpr std::uint64_t k_max_limit_bytes = std::uint64_t{12} << 20;
+// A new segment costs three syncs, so it should last for several large frames.
+constexpr std::uint64_t k_min_frames_per_segment = 8;
+// Zeros ahead of a write of this size would cost more than they save in its sync.
+constexpr std::uint64_t k_large_write_bytes = std::uint64_t{256} << 10;
 
 Result<std::unique_ptr<io::File>> open_new_segment(io::Directory& directory, std::uint32_t number) {
   return directory.open_file(segment_name(number), io::OpenMode::create_exclusive);
@@ -40,15 +45,16 @@ Result<void> sync_with_name(io::File& file, io::Directory& directory) {
 
 }  // namespace
 
-std::uint64_t SegmentShape::limit_bytes(std::uint64_t earlier_bytes) const {
-  return limit == 0
-             ? UINT64_MAX
-             : limit.value_or(std::clamp(earlier_bytes / 16, k_min_limit_bytes, k_max_limit_bytes));
+std::uint64_t SegmentShape::limit_bytes(std::uint64_t earlier_bytes,
+                                        std::uint64_t frame_bytes) const {
+  const std::uint64_t wanted = std::max(earlier_bytes / 16, k_min_frames_per_segment * frame_bytes);
+  return limit == 0 ? UINT64_MAX
+                    : limit.value_or(std::clamp(wanted, k_min_limit_bytes, k_max_limit_bytes));
 }
 
 std::uint64_t SegmentShape::file_bytes(const Geometry& geometry, std::uint64_t earlier_bytes,
                                        std::uint64_t frame_bytes) const {
-  const std::uint64_t frames = limit_bytes(earlier_bytes);
+  const std::uint64_t frames = limit_bytes(earlier_bytes, frame_bytes);
   return without_holes && frames < geometry.segment_bytes
              ? std::min(std::max(frames, frame_bytes) + k_header_bytes, geometry.segment_bytes)
              : geometry.new_segment_bytes();
@@ -117,6 +123,7 @@ Result<void> LogWriter::enter_segment(std::unique_ptr<io::File> created, std::ui
   VARVE_ASSIGN(file_, io::watch_for_replacement(std::move(created)));
   segment_ = number;
   file_bytes_ = length;
+  first_frame_bytes_ = frame_bytes;
   base_ = 0;
   dirty_ = is_new_file_ = true;
   return {};
@@ -154,6 +161,7 @@ Result<void> LogWriter::limit_segments(const SegmentShape& shape) {
 Result<void> LogWriter::finish_segment() { return close_segment(0); }
 
 Result<void> LogWriter::close_segment(std::uint64_t min_file_bytes) {
+  VARVE_TRY(settle_unlocked_sync());
   VARVE_TRY(write_pending());
   const std::uint64_t used = base_ + k_header_bytes;
   if (omits_holes()) {  // this also frees what was reserved past the file's end
@@ -208,6 +216,7 @@ Result<void> LogWriter::grow(std::uint64_t end) {
     return {};
   }
   const std::uint64_t target = omits_holes() ? wanted : geometry_.logical_bytes(wanted, true);
+  VARVE_TRY(settle_unlocked_sync());
   VARVE_TRY(file_->truncate(target));
   if (!is_new_file_) {
     VARVE_TRY(file_->sync());
@@ -219,6 +228,12 @@ Result<void> LogWriter::grow(std::uint64_t end) {
 
 Result<void> LogWriter::fill_ahead(std::uint64_t end) {
   if (zero_ahead_bytes_ == 0 || is_ahead_paused_) {
+    return {};
+  }
+  if (end - base_ >= k_large_write_bytes) {
+    // The log passes the place at which the zeros would continue, and they would then overwrite it.
+    ahead_.reset();
+    set_zero_ahead(zero_ahead_bytes_);
     return {};
   }
   const std::uint64_t most = std::min(file_bytes_, limit_bytes());
@@ -313,6 +328,7 @@ Result<void> LogWriter::write() {
 
 Result<void> LogWriter::sync() {
   return guarded([&]() -> Result<void> {
+    VARVE_TRY(settle_unlocked_sync());
     VARVE_TRY(write_pending());
     if (dirty_) {
       if (std::exchange(is_new_file_, false)) {
@@ -321,15 +337,65 @@ Result<void> LogWriter::sync() {
         VARVE_TRY(file_->data_sync());
       }
       dirty_ = false;
-      return committed_end_ ? record_committed_end() : Result<void>();
+      if (committed_end_) {
+        return record_committed_end(end());
+      }
     }
     return {};
   });
 }
 
+// 1. Note the end, which is all that this sync is known to cover.
+// 2. Sync without the lock. No other sync of the segment may overlap this one or overtake its
+//    outcome: after a failure, the next sync succeeds although the data is lost.
+// 3. Whoever next needs the outcome under the lock takes it over, in settle_unlocked_sync().
+Result<void> LogWriter::sync_unlocked(std::unique_lock<std::mutex>& held) {
+  VARVE_ASSERT(held.owns_lock() && !unlocked_sync_end_);
+  VARVE_TRY(write());
+  const auto* const file = io::ability<io::ConcurrentSync>(*file_);
+  if (file == nullptr || !dirty_ || is_new_file_) {
+    return sync();
+  }
+  Result<void> synced;
+  {
+    const base::MutexLock running(unlocked_sync_mutex_);
+    unlocked_sync_end_ = end();
+    has_unlocked_sync_succeeded_ = false;
+    held.unlock();
+    synced = file->data_sync_concurrently();
+    has_unlocked_sync_succeeded_ = synced.has_value();
+  }
+  held.lock();
+  const Result<void> settled = await_sync();
+  return synced ? settled : synced;
+}
+
+Result<void> LogWriter::await_sync() {
+  return guarded([&] { return settle_unlocked_sync(); });
+}
+
+Result<void> LogWriter::settle_unlocked_sync() {
+  const std::optional<LogPlace> covered = std::exchange(unlocked_sync_end_, std::nullopt);
+  if (!covered) {
+    return {};
+  }
+  if (const base::MutexLock ended(unlocked_sync_mutex_); !has_unlocked_sync_succeeded_) {
+    return fail(ErrorCode::poisoned, "poisoned",
+                "another thread's sync failed; reopen the arena to recover it", file_->path());
+  }
+  VARVE_ASSERT(covered->segment == segment_ && covered->offset <= base_);
+  VARVE_TRY(io::check_after_sync(*file_));
+  dirty_ = covered->offset != base_;
+  if (committed_end_) {
+    return record_committed_end(*covered);
+  }
+  return {};
+}
+
 // Not synced, as in the engine: a stale value is too small, which only delays readers.
-Result<void> LogWriter::record_committed_end() {
-  if (committed_end_ && committed_end_->write_at(base::as_bytes(committed_end_bytes(end())), 0)) {
+Result<void> LogWriter::record_committed_end(LogPlace durable_end) {
+  if (committed_end_ &&
+      committed_end_->write_at(base::as_bytes(committed_end_bytes(durable_end)), 0)) {
     return {};
   }
   committed_end_.reset();
@@ -349,7 +415,7 @@ Result<void> LogWriter::begin_committed_end(Durability durability) {
                directory_->open_file(k_committed_end_name, io::OpenMode::create_exclusive));
   VARVE_TRY(
       io::take_after(*committed_end_, *directory_, segment_name(segment_), io::MadeFor::writing));
-  VARVE_TRY(record_committed_end());
+  VARVE_TRY(record_committed_end(end()));
   is_new_note_ = durability != Durability::synced;
   if (committed_end_ && !is_new_note_) {
     VARVE_TRY(committed_end_->sync());
@@ -360,7 +426,7 @@ Result<void> LogWriter::begin_committed_end(Durability durability) {
 Result<void> LogWriter::maintain_committed_end(bool is_current) {
   auto file = directory_->open_file(k_committed_end_name, io::OpenMode::read_write);
   if (!file) {
-    return record_committed_end();
+    return record_committed_end(end());
   }
   committed_end_ = *std::move(file);
   if (is_current) {

@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "arena/codec/codec.hpp"
+#include "base/mutex.hpp"
 #include "io/zero_ahead.hpp"
 #include "varve/arena.hpp"
 
@@ -20,9 +21,10 @@ struct SegmentShape {
   // rely on the length that they listed, so a published file never shrinks.
   bool without_holes = false;
 
-  // Where a segment ends early after `earlier_bytes` of log; UINT64_MAX if it is filled.
-  std::uint64_t limit_bytes(std::uint64_t earlier_bytes) const;
-  // The length of its new file, whose first frame has `frame_bytes`.
+  // Where a segment ends early after `earlier_bytes` of log, if its first frame has `frame_bytes`;
+  // UINT64_MAX if it is filled.
+  std::uint64_t limit_bytes(std::uint64_t earlier_bytes, std::uint64_t frame_bytes = 0) const;
+  // The length of its new file.
   std::uint64_t file_bytes(const Geometry& geometry, std::uint64_t earlier_bytes = 0,
                            std::uint64_t frame_bytes = 0) const;
 };
@@ -73,6 +75,12 @@ class LogWriter {
   Result<void> write();
   // Makes durable what was written.
   Result<void> sync();
+  // The same, but it releases `held`, the lock under which all calls are made, while the disk
+  // works. Frames can be added and written meanwhile, and stay unsynced; a call that syncs the
+  // segment waits. One thread at a time may call this, and must keep the writer alive.
+  Result<void> sync_unlocked(std::unique_lock<std::mutex>& held);
+  // Waits for a sync that sync_unlocked() is making, if any, and takes over its outcome.
+  Result<void> await_sync();
 
   // Keeps the directory's committed_end file, which must exist, at the durable end of the log from
   // now on. Removes it if it cannot be written: readers then go to the last complete frame.
@@ -118,14 +126,17 @@ class LogWriter {
   Result<void> enter_segment(std::unique_ptr<io::File> created, std::uint32_t number,
                              std::uint64_t frame_bytes);
   Result<void> sync_new_segment();
-  std::uint64_t limit_bytes() const { return shape_.limit_bytes(earlier_bytes_); }
+  Result<void> settle_unlocked_sync();
+  std::uint64_t limit_bytes() const {
+    return shape_.limit_bytes(earlier_bytes_, first_frame_bytes_);
+  }
   bool omits_holes() const { return shape_.without_holes && ends_segments_early(); }
   Result<void> close_segment(std::uint64_t min_file_bytes);
   Result<void> roll_over(std::uint64_t frame_bytes);
   Result<void> grow(std::uint64_t end);
   Result<void> fill_ahead(std::uint64_t end);
   Result<void> write_pending();
-  Result<void> record_committed_end();
+  Result<void> record_committed_end(LogPlace durable_end);
   template <class Step>
   auto guarded(Step step) -> decltype(step());
 
@@ -140,8 +151,9 @@ class LogWriter {
   std::uint64_t file_bytes_ = 0;
   std::uint64_t base_ = 0;  // where pending_ begins
   SegmentShape shape_;
-  std::uint64_t earlier_bytes_ = 0;  // in the segments before the last
-  std::uint64_t reserved_end_ = 0;   // in the last segment
+  std::uint64_t earlier_bytes_ = 0;      // in the segments before the last
+  std::uint64_t reserved_end_ = 0;       // in the last segment
+  std::uint64_t first_frame_bytes_ = 0;  // of the last segment, if this writer began it for one
   base::Bytes pending_;
   std::uint32_t next_seq_ = 0;
   std::optional<io::ZeroAhead> ahead_;
@@ -150,6 +162,11 @@ class LogWriter {
   bool is_new_file_ = false;  // its length and owner are not synced either
   bool is_new_note_ = false;  // committed_end has never been synced
   bool poisoned_ = false;
+
+  // What a sync without the lock covers, until its outcome is taken over.
+  std::optional<LogPlace> unlocked_sync_end_;
+  base::Mutex unlocked_sync_mutex_;  // held during that sync; taken after the caller's lock
+  bool has_unlocked_sync_succeeded_ VARVE_GUARDED_BY(unlocked_sync_mutex_) = false;
 };
 
 // Creates seg_<number>.bin with the length of a new segment and makes file and name durable.

@@ -95,12 +95,30 @@ install(FILES "${PROJECT_BINARY_DIR}/varve-config.cmake"
               "${PROJECT_SOURCE_DIR}/cmake/VarveLibraries.cmake"
               "${PROJECT_SOURCE_DIR}/cmake/varve-hidden.map"
         DESTINATION "${varve_config_dir}" COMPONENT Development)
+# For varve-log.pc, which cannot have the linker options by which the CMake targets do the same.
+if(TARGET varve_log)
+  varve_closure(varve_log_modules ${varve_component_log})
+  varve_objects_of(varve_log_objects ${varve_log_modules})
+  separate_arguments(varve_link NATIVE_COMMAND "${CMAKE_CXX_COMPILER_ARG1} ${CMAKE_CXX_FLAGS}")
+  set(varve_log_file "${PROJECT_BINARY_DIR}/src/libvarve-log.a")
+  add_custom_command(OUTPUT "${varve_log_file}"
+    COMMAND "${CMAKE_COMMAND}" "-DOUTPUT=${varve_log_file}" "-DOBJECTS=${varve_log_objects}"
+            "-DAR=${CMAKE_AR}" "-DLINK=${CMAKE_CXX_COMPILER};${varve_link}"
+            -P "${PROJECT_SOURCE_DIR}/cmake/HideSymbols.cmake"
+    DEPENDS varve_log_archive "${PROJECT_SOURCE_DIR}/cmake/HideSymbols.cmake" VERBATIM)
+  add_custom_target(varve_log_hidden ALL DEPENDS "${varve_log_file}")
+  add_dependencies(varve varve_log_hidden)  # whoever has built only libvarve.a can install
+  install(FILES "${varve_log_file}" DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT Development)
+endif()
 # From the .pc file's own folder, so that the tree may be installed or moved anywhere.
 file(RELATIVE_PATH varve_pc_to_prefix "/${CMAKE_INSTALL_LIBDIR}/pkgconfig" "/")
 # pkg-config prefers this name, so PKG_CONFIG_PATH can name the build directory.
 set(varve_pc_libdir "${PROJECT_BINARY_DIR}/src")
 set(varve_pc_includedir "${PROJECT_SOURCE_DIR}/include")
-set(varve_pc_library ":libvarve.a")
+set(varve_pc_library varve)
+if(VARVE_BUILD_SHARED)  # a program would not find the shared library in the build directory
+  set(varve_pc_library ":libvarve.a")
+endif()
 configure_file("${PROJECT_SOURCE_DIR}/cmake/varve.pc.in"
                "${PROJECT_BINARY_DIR}/varve-uninstalled.pc" @ONLY)
 if(TARGET varve_log)

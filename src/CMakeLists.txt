@@ -41,7 +41,9 @@ endif()
 function(varve_component name archive)
   add_library(varve_${name} INTERFACE)
   if(name MATCHES "^(c|log_c)$" AND "stdc++" IN_LIST CMAKE_CXX_IMPLICIT_LINK_LIBRARIES)
-    target_link_libraries(varve_${name} INTERFACE -Wl,-lstdc++)  # first: see varve-log.pc.in
+    # It comes first. Code before C++20 expects std::string's members from it, and would otherwise
+    # get them from any object of the archive, with all that this object needs.
+    target_link_libraries(varve_${name} INTERFACE -Wl,-lstdc++)
   endif()
   add_library(varve::${name} ALIAS varve_${name})
   set_target_properties(varve_${name} PROPERTIES EXPORT_NAME ${name})

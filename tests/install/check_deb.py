@@ -19,6 +19,7 @@ EXPECTED = {
               "usr/share/zsh/vendor-completions/_varve",
               "usr/share/fish/vendor_completions.d/varve.fish", "usr/share/doc/varve/LICENSE-MIT"],
     "libvarve-dev": ["usr/include/varve.h", "usr/include/varve/store.hpp", "usr/lib*/libvarve.a",
+                     "usr/lib*/libvarve-log.a",
                      "usr/lib*/libvarve.so", "usr/lib*/pkgconfig/varve.pc",
                      "usr/lib*/cmake/varve/varve-config.cmake"],
 }

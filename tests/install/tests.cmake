@@ -5,9 +5,12 @@ if(VARVE_INSTALL AND CMAKE_BUILD_TYPE STREQUAL "Release" AND varve_section_optio
   add_test(NAME install.readme_program
            COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_LIST_DIR}/readme_program.py"
                    "${PROJECT_BINARY_DIR}")
-  set(prefix "${CMAKE_CURRENT_BINARY_DIR}/installed")
-  add_test(NAME install.consensus_log
-           COMMAND sh -c "rm -rf \"$2\" && \"$0\" --install \"$1\" --prefix \"$2\" --component Development && exec \"$3\" -B \"$4\" \"$2\""
-                   "${CMAKE_COMMAND}" "${PROJECT_BINARY_DIR}" "${prefix}" "${VARVE_PYTHON}"
-                   "${PROJECT_SOURCE_DIR}/tests/examples/consensus_log.py")
+  # Each script gets an installation of its own.
+  foreach(script examples/consensus_log install/pkg_config)
+    cmake_path(GET script FILENAME name)
+    add_test(NAME install.${name}
+             COMMAND sh -c "rm -rf \"$2\" && \"$0\" --install \"$1\" --prefix \"$2\" --component Development && exec \"$3\" -B \"$4\" \"$2\""
+                     "${CMAKE_COMMAND}" "${PROJECT_BINARY_DIR}" "${CMAKE_CURRENT_BINARY_DIR}/installed/${name}"
+                     "${VARVE_PYTHON}" "${PROJECT_SOURCE_DIR}/tests/${script}.py")
+  endforeach()
 endif()

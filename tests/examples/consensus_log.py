@@ -90,7 +90,8 @@ def expect_one_truncation_for_many_pops(flags, directory):
 
     def syncs_to_replace(count):
         append = [program, directory / f"pops-{count}", "append"]
-        subprocess.run([*append, "0", "0", *["1 old"] * (count + 1)], capture_output=True, check=True)
+        entries = ["1 old"] * (count + 1)
+        subprocess.run([*append, "0", "0", *entries], capture_output=True, check=True)
         done = subprocess.run([*append, "1", "1", "2 new"], capture_output=True, check=True)
         return done.stderr.count(b"sync of")
 

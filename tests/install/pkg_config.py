@@ -133,7 +133,7 @@ class PkgConfig(unittest.TestCase):
 
     @unittest.skipUnless(works("rustc", "--version"), "Rust is not installed")
     def test_a_rust_crate_bundles_each_package(self):
-        """As the crate pkg-config does: only -L and -l, and the prefix's archive goes into the crate."""
+        """As the crate pkg-config does: only -L and -l, and the archive goes into the crate."""
         self.write("sys.rs", RUST)
         self.write("main.rs", "fn main() { std::process::exit(sys::open()) }\n")
         for package in PACKAGES:

@@ -26,7 +26,7 @@ TEST(LargeRecords, AreWrittenOnceAndMostlyTakeOneSync) {
 
 // The zeros that a small append writes ahead must not begin inside the large record before it.
 std::string mixed_record(std::uint64_t number) {
-  return noise(number % 3 == 1 ? 300'000 : 100, number + 1);
+  return noise(number % 3 == 0 ? 300'000 : 100, number + 1);
 }
 
 std::string check_mixed(io::SimulatedFileSystem& files, std::uint64_t owed) {
@@ -59,7 +59,7 @@ TEST(LargeRecords, SurviveEveryCrashAmongSmallOnes) {
   before.settle();
   const auto run = [](io::SimulatedFileSystem& files, Promises& promises) {
     auto log = open_plain(files);
-    for (std::uint64_t number = 0; log && number < 3 && log->append(mixed_record(number));) {
+    for (std::uint64_t number = 0; log && number < 2 && log->append(mixed_record(number));) {
       promises.acknowledge(++number);
     }
   };

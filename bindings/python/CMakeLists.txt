@@ -5,10 +5,17 @@ if(NOT Python_EXECUTABLE AND PROJECT_IS_TOP_LEVEL AND EXISTS /usr/bin/python3)
   set(Python_EXECUTABLE /usr/bin/python3 CACHE FILEPATH "The interpreter to build for")
 endif()
 set(PYBIND11_FINDPYTHON ON)
-find_package(Python 3.9 REQUIRED COMPONENTS Interpreter Development.Module)
+find_package(Python 3.9 COMPONENTS Interpreter Development.Module)
 # With /bin before /usr/bin in PATH, pybind11 is found through the link /lib and misses its headers.
 list(APPEND CMAKE_IGNORE_PREFIX_PATH /)
-find_package(pybind11 2.10 REQUIRED CONFIG)
+if(Python_FOUND)
+  find_package(pybind11 2.10 CONFIG QUIET)
+endif()
+if(NOT Python_FOUND OR NOT pybind11_FOUND)
+  message(FATAL_ERROR "Varve's Python package needs Python 3.9 with its headers, and pybind11 2.10, or "
+                      "later versions. Install these Debian packages, or your distribution's "
+                      "equivalents:\n  python3-dev pybind11-dev")
+endif()
 
 set(varve_pybind11_target pybind11::headers Python::Module)
 varve_add_modules(added "${CMAKE_CURRENT_SOURCE_DIR}")
@@ -53,7 +60,7 @@ file(CREATE_LINK ../../../../tools/varve/varve "${CMAKE_CURRENT_BINARY_DIR}/varv
 set(VARVE_WHEEL_DIR "${CMAKE_CURRENT_BINARY_DIR}/wheel" CACHE INTERNAL "Where the wheel is put")
 add_custom_command(OUTPUT "${VARVE_WHEEL_DIR}.stamp"
   COMMAND "${Python_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/make_wheel.py"
-          --version "${PROJECT_VERSION}" --package "${CMAKE_CURRENT_BINARY_DIR}/varve"
+          --version "${PROJECT_VERSION}+stores" --package "${CMAKE_CURRENT_BINARY_DIR}/varve"
           --licenses "${PROJECT_SOURCE_DIR}" --out "${VARVE_WHEEL_DIR}"
   COMMAND "${CMAKE_COMMAND}" -E touch "${VARVE_WHEEL_DIR}.stamp"
   DEPENDS varve_python ${package_files} make_wheel.py VERBATIM)

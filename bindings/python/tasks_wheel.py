@@ -37,7 +37,7 @@ def build_wheel(wheel_directory: str, config_settings: object = None,
     sources = [*sorted((_HERE / "varve/tasks").rglob("*.py")), _HERE / "varve/py.typed"]
     files = {path.relative_to(_HERE).as_posix(): path.read_bytes() for path in sources}
     for path in sorted((_HERE / "tasks_only").glob("*.py")):
-        text = path.read_text(encoding="utf-8").replace("@VERSION@", version)
+        text = path.read_text(encoding="utf-8").replace("@VERSION@", version.partition("+")[0])
         files[f"varve/{path.name}"] = text.replace("@NAMES@", " ".join(_public_names())).encode()
     metadata = f"""Metadata-Version: 2.1
 Name: varve

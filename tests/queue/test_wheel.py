@@ -61,7 +61,7 @@ class Wheel(Served):
         wheel = self.install()
         version = self.python("-c", "import varve; print(varve.version())").strip()
         self.assertIn(f" {version}", self.varve("--version"))
-        self.assertEqual(wheel.name, f"varve-{version}-py3-none-any.whl")
+        self.assertEqual(wheel.name, f"varve-{version}+stores-py3-none-any.whl")
         with zipfile.ZipFile(wheel) as archive:
             self.assertIn("varve/tasks/django/management/commands/varve_worker.py",
                           archive.namelist())

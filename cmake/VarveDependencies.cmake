@@ -3,6 +3,15 @@
 #   varve_components       the components that can be linked
 #   varve_library_modules  the modules of libvarve.a
 #   varve_chosen_modules   all modules that get a target; each is compiled only if something links it
+
+# Debian's package of each library, for the message that lists the missing ones.
+foreach(name cctz cli11 flatbuffers fmt isal lz4 simdjson utf8proc wslay xxhash zstd argon2)
+  set(varve_${name}_package lib${name}-dev)
+endforeach()
+set(varve_crypto_package libssl-dev)
+set(varve_curl_package libcurl4-openssl-dev)
+set(varve_sqlite_package libsqlite3-dev)
+
 varve_modules_of_products(varve_chosen_modules ${varve_chosen_products})
 if(VARVE_BUILD_TESTS)  # they link each product
   list(TRANSFORM varve_products PREPEND absent_ OUTPUT_VARIABLE stand_ins)
@@ -24,8 +33,18 @@ varve_libraries_of(libraries ${varve_chosen_modules})
 list(REMOVE_ITEM libraries pybind11)  # bindings/python finds it, for its interpreter
 varve_find_libraries(${libraries})
 if(varve_missing)
-  message(FATAL_ERROR "Varve needs these libraries with their headers: ${varve_missing}. On Debian, "
-                      "`scripts/packages build` installs them.")
+  set(packages "")
+  foreach(name ${libraries})
+    if(NOT varve_${name}_target)
+      list(APPEND packages ${varve_${name}_package})
+    endif()
+  endforeach()
+  if(NOT PKG_CONFIG_EXECUTABLE)
+    list(APPEND packages pkg-config)
+  endif()
+  list(JOIN packages " " packages)
+  message(FATAL_ERROR "Varve needs these libraries with their headers: ${varve_missing}. Install these "
+                      "Debian packages, or your distribution's equivalents:\n  ${packages}")
 endif()
 
 # A light component and its format come together, if the format's libraries are there.

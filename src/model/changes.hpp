@@ -55,6 +55,8 @@ struct Validation {
   std::string column = {};  // on request: why a record is invalid, or null. Empty if there is none
   std::string digest = {};  // differs whenever the rules do
   bool hides = false;       // the table always has the column, and such rows are not for the public
+  // Unlike `digest`, it ignores whatever affects no row, such as a description.
+  std::string effects = {};
 };
 
 // What a copy of a table stores, so that it can continue after the table's definition has changed.

@@ -97,7 +97,7 @@ class TableChanges final : public model::ChangeDecoder {
     if (column == table_.on_request.end()) {
       return {};
     }
-    return {column->name, table_digest(table_), table_.hides_invalid};
+    return {column->name, table_digest(table_), table_.hides_invalid, table_effects(table_)};
   }
   model::TableDefinition definition() const override { return table_definition(table_); }
   std::string missing_filter(io::FileSystem& files, const std::string& path) const override {

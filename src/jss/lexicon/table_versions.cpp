@@ -81,6 +81,26 @@ FieldColumn earlier_column(const std::string& collection, std::string_view value
   return {};
 }
 
+std::string digest_of_versions(const TableSpec& table,
+                               std::string (*digest_of)(const Rules&, const std::string&)) {
+  const std::string own = digest_of(*table.rules, table.collection);
+  std::set<std::string> others;
+  for (const auto& rules : table.also_valid) {
+    others.insert(digest_of(*rules, table.collection));
+  }
+  others.erase(own);
+  // Release 0.7 stored null in place of a default, under the digest of the rules alone.
+  for (const auto* const columns : {&table.columns, &table.on_request}) {
+    for (const FieldColumn& column : *columns) {
+      if (!column.default_cbor.empty() && column.checked_by.empty()) {
+        others.insert("defaults");
+      }
+    }
+  }
+  const std::string rest = fmt::to_string(fmt::join(others, " "));
+  return others.empty() ? own : fmt::format("{}{:016x}", own, base::xxh3_64(base::as_bytes(rest)));
+}
+
 }  // namespace
 
 std::string versions_text(const TableSpec& table) {
@@ -133,23 +153,10 @@ model::TableDefinition table_definition(const TableSpec& table) {
   return definition;
 }
 
-std::string table_digest(const TableSpec& table) {
-  const std::string own = rules_digest(*table.rules, table.collection);
-  std::set<std::string> others;
-  for (const auto& rules : table.also_valid) {
-    others.insert(rules_digest(*rules, table.collection));
-  }
-  others.erase(own);
-  // Release 0.7 stored null in place of a default, under the digest of the rules alone.
-  for (const auto* const columns : {&table.columns, &table.on_request}) {
-    for (const FieldColumn& column : *columns) {
-      if (!column.default_cbor.empty() && column.checked_by.empty()) {
-        others.insert("defaults");
-      }
-    }
-  }
-  const std::string rest = fmt::to_string(fmt::join(others, " "));
-  return others.empty() ? own : fmt::format("{}{:016x}", own, base::xxh3_64(base::as_bytes(rest)));
+std::string table_digest(const TableSpec& table) { return digest_of_versions(table, rules_digest); }
+
+std::string table_effects(const TableSpec& table) {
+  return digest_of_versions(table, rules_effects);
 }
 
 void add_retired_column(TableSpec& table, std::string name, std::string_view value) {

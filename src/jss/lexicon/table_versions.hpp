@@ -20,6 +20,8 @@ RuleVersions parse_versions(std::string_view type, std::string_view text);
 model::TableDefinition table_definition(const TableSpec& table);
 // It differs whenever a stored row may get another verdict or another default.
 std::string table_digest(const TableSpec& table);
+// The same from rules_effects(). Release 0.8 knows only the other, so a database stores both.
+std::string table_effects(const TableSpec& table);
 
 // Appends the column for a value of model::k_retired_fields_option.
 void add_retired_column(TableSpec& table, std::string name, std::string_view value);

@@ -6,8 +6,10 @@
 #include <bit>
 #include <cmath>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "base/checksum.hpp"
 #include "jss/lexicon/graphemes.hpp"
@@ -237,6 +239,27 @@ std::string find_wrong_key(std::string_view wanted, std::string_view key) {
   return {};
 }
 
+std::string sized_word(std::string_view text) { return fmt::format(" {}:{}", text.size(), text); }
+
+// The binding fails to compile if Rule gains a member.
+std::string own_effects(const Rule& rule) {
+  const auto& [kind, range, graphemes, format, choices, parts, required_parts, default_value,
+               is_closed] = rule;
+  std::string text = fmt::format("\n{} {} {} {} {} {} {} {}", static_cast<int>(kind), range.least,
+                                 range.most, graphemes.least, graphemes.most,
+                                 format != nullptr ? format->name : "-", is_closed, parts.size());
+  if (default_value) {
+    text += " default" + sized_word(*default_value);
+  }
+  if (choices) {
+    text += fmt::format(" choices {}", choices->size());
+    for (const std::string& choice : *choices) {
+      text += sized_word(choice);
+    }
+  }
+  return text;
+}
+
 }  // namespace
 
 std::string find_violation(const Rules& rules, std::string_view type, std::string_view key,
@@ -274,6 +297,32 @@ std::string rules_digest(const Rules& rules, const std::string& type) {
   for (const std::string& name : rules.closure(type)) {
     const Rules::Definition* const definition = rules.find(name);
     text += fmt::format(" {} {}", name, definition != nullptr ? definition->digest : 0);
+  }
+  return fmt::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
+}
+
+std::string rules_effects(const Rules& rules, const std::string& type) {
+  std::string text = std::to_string(k_validator_version);
+  // The rules are numbered as they are reached, since their indexes depend on other definitions.
+  std::vector<std::size_t> reached;
+  std::map<std::size_t, std::size_t> numbers;
+  const auto number_of = [&](std::size_t index) {
+    const auto [entry, is_new] = numbers.try_emplace(index, reached.size());
+    if (is_new) {
+      reached.push_back(index);
+    }
+    return entry->second;
+  };
+  if (const Rules::Definition* const record = rules.find(type)) {
+    text += fmt::format("{} {}", sized_word(record->key), number_of(record->rule));
+  }
+  for (std::size_t at = 0; at < reached.size(); ++at) {
+    const Rule& rule = rules.rule(reached[at]);
+    text += own_effects(rule);
+    for (const auto& [name, index, is_required, is_nullable, takes_default] : rule.parts) {
+      text += fmt::format("{} {} {} {} {}", sized_word(name), number_of(index), is_required,
+                          is_nullable, takes_default);
+    }
   }
   return fmt::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
 }

@@ -26,5 +26,8 @@ bool accepts_property(const Rules& rules, std::string_view type, std::string_vie
 
 // It differs whenever find_violation() may give other answers for this type.
 std::string rules_digest(const Rules& rules, const std::string& type);
+// The same, but made from the compiled rules, so that a description or the order of keys has no
+// part.
+std::string rules_effects(const Rules& rules, const std::string& type);
 
 }  // namespace varve::jss

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/app_set_up.hpp"
 
-#include <algorithm>
 #include <functional>
 #include <string>
 
@@ -25,9 +24,8 @@ Result<void> warn_unless_allowed(DatabaseSession& session, const std::string& co
   return {};
 }
 
-bool adds_page_index(const TablePlan& plan) {
-  return std::ranges::count(plan.steps, SchemaStep::Kind::add_index, &SchemaStep::kind) != 0;
-}
+// In DatabaseCounters::said. An index can take several connections to build.
+std::string counted_mark(const std::string& table) { return "counted " + table; }
 
 }  // namespace
 
@@ -41,34 +39,29 @@ Result<void> store_lexicons(DatabaseSession& session) {
                              [&] { return layout.store_lexicons(session.database); });
 }
 
-Result<void> add_page_indexes(DatabaseSession& session, std::span<const TablePlan> plans) {
-  const DatabaseLayout& layout = session.run.layout;
-  VARVE_ENSURE(plans.size() == layout.tables.size());
-  if (std::ranges::none_of(plans, adds_page_index)) {
+Result<void> add_page_indexes(DatabaseSession& session, std::size_t table, const TablePlan& plan) {
+  if (!plan.has(SchemaStep::Kind::add_index)) {
     return {};
   }
-  session.run.counters.loading = 1;
-  const auto add_all = [&]() -> Result<void> {
-    for (std::size_t at = 0; at < plans.size(); ++at) {
-      if (adds_page_index(plans[at])) {
-        VARVE_TRY(layout.add_page_indexes(session.database, layout.tables[at], plans[at]));
-      }
-    }
-    return {};
-  };
-  return warn_unless_allowed(session, "the indexes for pages cannot be created", add_all);
+  const DatabaseLayout& layout = session.run.layout;
+  return warn_unless_allowed(session, "the indexes for pages cannot be created", [&] {
+    return layout.add_page_indexes(session.database, layout.tables[table], plan);
+  });
 }
 
 Result<InvalidTallies> count_loaded_invalid(DatabaseSession& session,
-                                            std::span<const TablePlan> plans,
-                                            std::span<const TableNeed> needs) {
-  VARVE_ENSURE(needs.size() == session.run.layout.tables.size() && plans.size() == needs.size());
+                                            std::span<const TablePlan> plans) {
+  const DatabaseRun& run = session.run;
+  VARVE_ENSURE(plans.size() == run.layout.tables.size());
   session.writer.invalid.clear();
   InvalidTallies tallies;
-  for (std::size_t at = 0; at < needs.size(); ++at) {
-    const DatabaseLayout::Table& table = session.run.layout.tables[at];
-    const bool was_loaded = needs[at] != TableNeed::nothing || session.run.must_reconcile;
-    if (table.validation.hides && (was_loaded || adds_page_index(plans[at]))) {
+  for (std::size_t at = 0; at < plans.size(); ++at) {
+    const DatabaseLayout::Table& table = run.layout.tables[at];
+    const bool was_loaded = plans[at].need == TableNeed::first_load || run.must_reconcile;
+    const bool is_unreported = plans[at].need == TableNeed::nothing &&
+                               plans[at].has(SchemaStep::Kind::add_index) &&
+                               !run.counters.said.contains(counted_mark(table.name));
+    if (table.validation.hides && (was_loaded || is_unreported)) {
       VARVE_ASSIGN(tallies[table.name], count_invalid_rows(session.database, table));
     }
   }
@@ -83,14 +76,18 @@ void report_app_columns(DatabaseRun& run) {
   }
 }
 
-void report_app_tables(DatabaseRun& run, const InvalidTallies& invalid) {
-  report_app_columns(run);
+void report_invalid_rows(DatabaseRun& run, const InvalidTallies& invalid) {
   for (const auto& [table, tally] : invalid) {
+    run.counters.said.insert(counted_mark(table));
     run.counters.invalid += tally.invalid;
     if (tally.invalid != 0) {
       run.observer.warn(tally.warning(table, "records"));
     }
   }
+}
+
+void report_app_tables(DatabaseRun& run) {
+  report_app_columns(run);
   if (is_unsaid(run, run.renaming)) {
     run.observer.warn(run.renaming);
   }

@@ -10,6 +10,7 @@
 #include "base/ensure.hpp"
 #include "base/interrupt.hpp"
 #include "database/gaps/store_probe.hpp"
+#include "database/index_builder.hpp"
 #include "database/schema/table_binding.hpp"
 #include "exports/export_target.hpp"
 #include "model/table_names.hpp"
@@ -70,7 +71,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     } else {
       VARVE_TRY(commit(take_resyncs({})));
     }
-    while (session_.writer.authors.finish()) {
+    while (session_.writer.authors.finish() || indexes_.is_busy()) {
       sleep_interruptibly(base::k_interrupt_interval);
       VARVE_TRY(session_.writer.authors.has_news() ? commit({}) : share_session());
     }
@@ -190,32 +191,15 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   Result<void> share_session() {
     run_.counters.writing_since = DatabaseClock::now();
     VARVE_TRY(session_.database.share_session());
+    VARVE_TRY(indexes_.advance());
     run_.counters.writing_since = DatabaseClock::time_point();
     return {};
   }
 
   Result<void> commit(const Database::Texts& ended_resyncs) {
     VARVE_ENSURE(state_ != State::failed);
-    Database& database = session_.database;
     run_.counters.writing_since = DatabaseClock::now();
-    VARVE_TRY(database.begin());
-    VARVE_ASSIGN(
-        const auto moved,
-        database.run(fmt::format("update {0} set cursor = $1 where cursor = $2 and "
-                                 "layout = 1 and cast({1} as text) = $3 returning {1}",
-                                 run_.layout.own("varve_place"), database.dialect().row_version),
-                     {reached_.text(), stored_.text(), session_.place_version}));
-    if (moved.empty()) {
-      VARVE_ASSIGN(const auto layouts,
-                   database.run("select layout from " + run_.layout.own("varve_place")));
-      if (layouts == Database::Texts{"0"}) {
-        return fail(ErrorCode::locked, k_new_names, "the tables or their columns were renamed");
-      }
-      return fail(ErrorCode::locked, "cursor",
-                  "the database's cursor has changed, as by a restore");
-    }
-    session_.place_version = moved.front();
-    VARVE_TRY(session_.writer.begin());
+    VARVE_TRY(session_.begin(stored_, reached_));
     VARVE_TRY(session_.writer.apply(pending_));
     VARVE_TRY(complete_stored_rows());
     VARVE_TRY(session_.writer.sweep(ended_resyncs));
@@ -318,6 +302,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   DatabaseSession& session_;
   DatabaseRun& run_ = session_.run;
   MissedTimes* const missed_ = session_.missed ? &*session_.missed : nullptr;
+  IndexBuilder indexes_{session_};
   State state_ = State::following;
   Error reason_;  // why it left the state `following`
   model::Cursor stored_;

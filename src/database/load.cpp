@@ -3,6 +3,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <iterator>
+#include <unordered_set>
 #include <utility>
 
 #include "base/in_quotes.hpp"
@@ -12,34 +15,75 @@ namespace varve::database {
 
 namespace {
 
-Result<void> read_live_rows(DatabaseLoad& load, std::size_t table, bool only_kept,
-                            const std::function<Result<void>(DatabaseLoad::Rows)>& take) {
-  DatabaseRun& run = load.session.run;
-  model::FunctionSink sink([&](const Batch& batch) -> Result<bool> {
-    std::vector<SqlRow> rows;
-    for (std::size_t row = 0; row < batch.rows; ++row) {
-      if (!only_kept || run.layout.tables[table].keeps({&batch, row})) {
-        rows.push_back({&batch, row});
-      }
+Result<std::unordered_set<std::string>> invalid_among(Database& database,
+                                                      const DatabaseLayout::Table& table,
+                                                      const Database::Texts& uris) {
+  VARVE_ASSIGN(const auto found,
+               database.for_keys(fmt::format("select uri from {} where uri {} and {} is not null",
+                                             base::in_quotes(table.name), database.dialect().is_key,
+                                             base::in_quotes(table.validation.column)),
+                                 uris));
+  return std::unordered_set<std::string>(found.begin(), found.end());
+}
+
+// Runs `write`, and counts the verdicts of these rows that it has changed.
+Result<void> count_changed_verdicts(Database& database, const DatabaseLayout::Table& table,
+                                    DatabaseLoad::Rows rows, CheckProgress& check,
+                                    const std::function<Result<void>()>& write) {
+  Database::Texts uris;
+  std::ranges::transform(rows, std::back_inserter(uris), &SqlRow::key);
+  VARVE_ASSIGN(const auto before, invalid_among(database, table, uris));
+  VARVE_TRY(write());
+  // A guard or a trigger can keep a row as it is, so the table decides.
+  Database::Texts doubtful;
+  for (std::size_t at = 0; at < rows.size(); ++at) {
+    const bool is_valid = rows[at].batch->columns[table.validation_field].is_null(rows[at].row);
+    if (is_valid == before.contains(uris[at]) && table.keeps(rows[at])) {
+      doubtful.push_back(std::move(uris[at]));
     }
-    VARVE_TRY(Result<void>(load.damage));
-    VARVE_TRY(rows.empty() ? Result<void>() : take(rows));
-    run.counters.loaded += std::ssize(rows);
-    return true;
-  });
-  return run.feed.scan_live(load.snapshot, run.feed.tables()[table], load.rows, sink,
-                            load.findings);
+  }
+  VARVE_ASSIGN(const auto after, invalid_among(database, table, doubtful));
+  for (const std::string& uri : doubtful) {
+    check.hidden += after.contains(uri) && !before.contains(uri) ? 1 : 0;
+    check.shown += before.contains(uri) && !after.contains(uri) ? 1 : 0;
+  }
+  return {};
 }
 
 }  // namespace
+
+Result<void> DatabaseLoad::read_live_rows(std::size_t table, bool only_kept,
+                                          const std::function<Result<void>(Rows)>& take,
+                                          std::uint64_t after_seq) {
+  DatabaseRun& run = session.run;
+  model::FunctionSink sink([&](const Batch& batch) -> Result<bool> {
+    std::vector<SqlRow> some;
+    for (std::size_t row = 0; row < batch.rows; ++row) {
+      if (!only_kept || run.layout.tables[table].keeps({&batch, row})) {
+        some.push_back({&batch, row});
+      }
+    }
+    VARVE_TRY(Result<void>(damage));
+    if (!some.empty()) {
+      VARVE_TRY(take(some));
+    }
+    run.counters.loaded += std::ssize(some);
+    return true;
+  });
+  Predicate wanted = rows;
+  if (after_seq != 0) {
+    wanted.seq_first = after_seq + 1;
+  }
+  return run.feed.scan_live(snapshot, run.feed.tables()[table], std::move(wanted), sink, findings);
+}
 
 Result<void> DatabaseLoad::fill(std::size_t table) {
   Database& database = session.database;
   const DatabaseLayout::Table& target = session.run.layout.tables[table];
   const std::int64_t before = session.run.counters.loaded;
   VARVE_TRY(database.run("savepoint varve_load"));
-  auto done = read_live_rows(*this, table, true,
-                             [&](Rows some) { return database.insert(target, some, {}); });
+  auto done =
+      read_live_rows(table, true, [&](Rows some) { return database.insert(target, some, {}); });
   if (done) {
     done = DatabaseLayout::add_indexes(database, target);
   }
@@ -49,8 +93,7 @@ Result<void> DatabaseLoad::fill(std::size_t table) {
     database.take_replaced();
     VARVE_TRY(database.run("rollback to varve_load"));
     VARVE_TRY(DatabaseLayout::add_indexes(database, target));
-    done = read_live_rows(*this, table, true,
-                          [&](Rows some) { return session.writer.put(target, some); });
+    done = read_live_rows(table, true, [&](Rows some) { return session.writer.put(target, some); });
   }
   VARVE_TRY(done);
   VARVE_TRY(database.run("release varve_load"));
@@ -76,8 +119,7 @@ Result<void> DatabaseLoad::recall_delivered(std::size_t table) {
   DeliveredRecords& delivered = session.writer.delivered;
   const std::int64_t before = session.run.counters.loaded;
   VARVE_TRY(delivered.start(target));
-  VARVE_TRY(
-      read_live_rows(*this, table, true, [&](Rows some) { return delivered.add(target, some); }));
+  VARVE_TRY(read_live_rows(table, true, [&](Rows some) { return delivered.add(target, some); }));
   session.run.counters.loaded = before;
   return {};
 }
@@ -105,52 +147,69 @@ Result<void> DatabaseLoad::fill_accounts() {
   });
 }
 
-Result<void> DatabaseLoad::refresh(std::size_t table, const std::function<Result<void>(Rows)>& seen,
+Result<void> DatabaseLoad::refresh(std::size_t table, Rows some,
+                                   const std::function<Result<void>(Rows)>& seen,
                                    Difference* difference) {
   const DatabaseLayout::Table& target = session.run.layout.tables[table];
   // A feed's new column must not bring back the rows that the application has deleted.
   const bool only_stored = session.missed && !session.run.must_reconcile;
-  return read_live_rows(*this, table, false, [&](Rows some) -> Result<void> {
-    std::unordered_map<std::string, std::string> cids;
-    if (only_stored || guarded_seq || difference != nullptr) {
-      VARVE_ASSIGN(cids, session.writer.stored_cids(target, some, only_stored));
+  std::unordered_map<std::string, std::string> cids;
+  if (only_stored || guarded_seq || difference != nullptr) {
+    VARVE_ASSIGN(cids, session.writer.stored_cids(target, some, only_stored));
+  }
+  std::vector<SqlRow> decided;  // the archive's version is the latest
+  std::vector<SqlRow> put;
+  std::vector<SqlRow> completed;
+  std::int64_t checked = 0;
+  bool adds_rows = !only_stored;
+  Difference ignored;
+  Difference& counts = difference != nullptr ? *difference : ignored;
+  for (const SqlRow& one : some) {
+    const auto stored = cids.empty() ? cids.end() : cids.find(one.key());
+    if (only_stored && stored == cids.end()) {
+      continue;
     }
-    std::vector<SqlRow> decided;  // the archive's version is the latest
-    std::vector<SqlRow> put;
-    std::vector<SqlRow> completed;
-    Difference ignored;
-    Difference& counts = difference != nullptr ? *difference : ignored;
-    for (const SqlRow& one : some) {
-      const auto stored = cids.empty() ? cids.end() : cids.find(one.key());
-      if (only_stored && stored == cids.end()) {
-        continue;
+    const bool is_same = stored != cids.end() && stored->second == target.cid_of(one);
+    const bool keeps = target.keeps(one);
+    const bool only_waits = stored != cids.end() && stored->second.empty();
+    const bool is_guarded = one.seq() <= guarded_seq && !is_same;
+    checked += keeps && !only_waits && !is_guarded ? 1 : 0;
+    adds_rows = adds_rows || only_waits;
+    if (is_guarded) {
+      counts.guarded += keeps ? 1 : 0;
+    } else if (one.seq() <= guarded_seq && keeps) {
+      completed.push_back(one);
+    } else {
+      decided.push_back(one);
+      if (keeps || !seen) {
+        put.push_back(one);
       }
-      const bool is_same = stored != cids.end() && stored->second == target.cid_of(one);
-      const bool keeps = target.keeps(one);
-      const bool only_waits = stored != cids.end() && stored->second.empty();
-      const bool is_guarded = one.seq() <= guarded_seq && !is_same;
-      refreshed_rows[table] += keeps && !only_waits && !is_guarded ? 1 : 0;
-      if (is_guarded) {
-        counts.guarded += keeps ? 1 : 0;
-      } else if (one.seq() <= guarded_seq && keeps) {
-        completed.push_back(one);
-      } else {
-        decided.push_back(one);
-        if (keeps || !seen) {
-          put.push_back(one);
-        }
-        (stored == cids.end() ? counts.added : counts.changed) += keeps && !is_same ? 1 : 0;
-      }
+      (stored == cids.end() ? counts.added : counts.changed) += keeps && !is_same ? 1 : 0;
     }
-    if (seen) {
-      VARVE_TRY(seen(decided));
-    }
-    if (session.run.options.dry_run) {
-      return {};
-    }
+  }
+  if (seen) {
+    VARVE_TRY(seen(decided));
+  }
+  if (session.run.options.dry_run) {
+    return {};
+  }
+  const auto write = [&]() -> Result<void> {
     VARVE_TRY(session.writer.put(target, completed, DatabaseWriter::Put::complete));
-    return session.writer.put(target, put, DatabaseWriter::Put::restate);
-  });
+    VARVE_TRY(session.writer.put(target, put, DatabaseWriter::Put::restate));
+    if (!adds_rows) {
+      session.writer.authors.forget_writers();  // or each new field would look all of them up
+    }
+    return {};
+  };
+  const auto check = checks.find(table);
+  if (check == checks.end()) {
+    return write();
+  }
+  check->second.checked += checked;
+  if (!target.validation.hides) {
+    return write();
+  }
+  return count_changed_verdicts(session.database, target, some, check->second, write);
 }
 
 Result<void> DatabaseLoad::replay(Predicate wanted, bool with_ends,

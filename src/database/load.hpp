@@ -22,8 +22,8 @@ struct DatabaseLoad {
   // archive has lost would look the same.
   bool removes_absent_rows = false;
   bool has_other_filters = false;  // than those with which the tables were filled
-  // By table: how many of its rows refresh() has written from the archive's records.
-  std::map<std::size_t, std::int64_t> refreshed_rows = {};
+  // For the tables with new columns or rules: what refresh() has done to their rows.
+  std::map<std::size_t, CheckProgress> checks = {};
 
   // What a table needs in order to equal the archive's live records.
   struct Difference {
@@ -40,9 +40,14 @@ struct DatabaseLoad {
   Result<void> recall_delivered(std::size_t table);
   // Enters the revisions of the rows that a load has passed into varve_revisions.
   Result<void> recall_revisions();
-  // Puts every live record of a table. `seen` gets those after `guarded_seq`, and the guarded ones
+  // Gives `take` the live records of a table after a seq, in the order of the log.
+  Result<void> read_live_rows(std::size_t table, bool only_kept,
+                              const std::function<Result<void>(Rows)>& take,
+                              std::uint64_t after_seq = 0);
+  // Puts some live records of a table. `seen` gets those after `guarded_seq`, and the guarded ones
   // that the table no longer selects. With it, the caller removes rows, and gets the difference.
-  Result<void> refresh(std::size_t table, const std::function<Result<void>(Rows)>& seen = {},
+  Result<void> refresh(std::size_t table, Rows some,
+                       const std::function<Result<void>(Rows)>& seen = {},
                        Difference* difference = nullptr);
   // Gives `write` the changes of accounts, in batches; with `with_ends`, also those that end rows.
   Result<void> replay(Predicate wanted, bool with_ends,

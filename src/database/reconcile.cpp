@@ -242,7 +242,9 @@ class Reconcile {
       return writer_.waiting.remove(table, others);
     };
     DatabaseLoad::Difference difference;
-    VARVE_TRY(load_.refresh(at, seen, &difference));
+    VARVE_TRY(load_.read_live_rows(at, false, [&](DatabaseLoad::Rows rows) {
+      return load_.refresh(at, rows, seen, &difference);
+    }));
     VARVE_TRY(Result<void>(load_.damage));
     if (!load_.removes_absent_rows && !load_.has_other_filters) {
       VARVE_TRY(spare_later_rows(at));

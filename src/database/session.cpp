@@ -106,6 +106,25 @@ void DatabaseSession::report_invalid_if_due() {
   }
 }
 
+Result<void> DatabaseSession::begin(const model::Cursor& stored, const model::Cursor& reached) {
+  const std::string place = run.layout.own("varve_place");
+  VARVE_TRY(database.begin());
+  VARVE_ASSIGN(const auto moved,
+               database.run(fmt::format("update {0} set cursor = $1 where cursor = $2 and "
+                                        "layout = 1 and cast({1} as text) = $3 returning {1}",
+                                        place, database.dialect().row_version),
+                            {reached.text(), stored.text(), place_version}));
+  if (moved.empty()) {
+    VARVE_ASSIGN(const auto layouts, database.run("select layout from " + place));
+    if (layouts == Database::Texts{"0"}) {
+      return fail(ErrorCode::locked, k_new_names, "the tables or their columns were renamed");
+    }
+    return fail(ErrorCode::locked, "cursor", "the database's cursor has changed, as by a restore");
+  }
+  place_version = moved.front();
+  return writer.begin();
+}
+
 Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
   VARVE_ASSIGN(const std::int64_t new_gaps, gaps.write());
   bool has_closed_gap = false;

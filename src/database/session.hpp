@@ -7,6 +7,7 @@
 #include "database/gaps/decision.hpp"
 #include "database/gaps/missed_times.hpp"
 #include "database/rows/writer.hpp"
+#include "database/schema/index_plan.hpp"
 
 namespace varve::database {
 
@@ -37,11 +38,15 @@ struct DatabaseSession {
   std::string place_version = {};          // SqlDialect::row_version of the stored cursor
   // By table, after set_up(): TableEntry::unchecked_until_us.
   std::vector<std::optional<std::int64_t>> unchecked_until_us = {};
+  std::vector<IndexedColumn> missing_indexes = {};  // set_up() leaves them to an IndexBuilder
 
   // Applies what decide() says, for the next commit. All three fail if the export must stop there.
   Result<LoadLimits> meet(const GapOccasion& occasion);
   Result<void> pass(const GapOccasion& occasion);
   Result<void> pass_finding(Finding finding, bool may_skip_damage);
+  // Begins a transaction after set_up(), which moves the cursor. Fails if another client has
+  // changed the `stored` one, or has renamed a table or a column.
+  Result<void> begin(const model::Cursor& stored, const model::Cursor& reached);
   // Ends the transaction, which has stored `cursor`.
   Result<void> commit(const model::Cursor& cursor);
   void report_invalid_if_due();

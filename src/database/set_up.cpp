@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The start of a session:
 //
-// 1. Check the existing tables against the command, and add the columns that they lack.
+// 1. Plan the changes of the existing tables, or refuse the command.
 // 2. If anything is to be loaded, decide what the load may trust (load_plan.hpp).
-// 3. Where a change of a table locks its readers out, commit. The new columns stay marked unfilled.
-// 4. In one transaction, create and load the new tables, fill the new columns, reconcile, and add
-//    the indexes for pages.
+// 3. Change the existing tables. Where that locks their readers out, wait for a turn, and commit.
+// 4. In one transaction, create and load the new tables, reconcile, and store the cursor.
+// 5. In short transactions, fill the new columns and apply the new rules (recheck.hpp).
+// 6. Add the indexes for pages of existing rows, or leave them to the feed (index_builder.hpp).
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -13,12 +14,11 @@
 #include <set>
 #include <utility>
 
-#include "base/in_quotes.hpp"
 #include "database/app_set_up.hpp"
 #include "database/gaps/descriptions.hpp"
 #include "database/load.hpp"
 #include "database/load_plan.hpp"
-#include "database/validity_changes.hpp"
+#include "database/recheck.hpp"
 #include "exports/export_target.hpp"
 
 namespace varve::database {
@@ -52,7 +52,7 @@ class DatabaseSetUp final : private FindingSink {
     VARVE_TRY(database_.begin());
     VARVE_TRY(layout_.prepare(database_));
     VARVE_TRY(read_place());
-    VARVE_TRY(prepare_existing_tables());
+    VARVE_TRY(plan_existing_tables());
     VARVE_TRY(database_.run("rollback"));
     return {};
   }
@@ -75,7 +75,7 @@ class DatabaseSetUp final : private FindingSink {
 
   Result<std::optional<model::Cursor>> prepare_tables() {
     VARVE_TRY(open_status_times());
-    VARVE_TRY(prepare_existing_tables());
+    VARVE_TRY(plan_existing_tables());
     VARVE_TRY(store_lexicons(session_));
     VARVE_TRY(report_tables());
     if (session_.writer.delivered.exists() && !options_.notes_deliveries &&
@@ -85,9 +85,9 @@ class DatabaseSetUp final : private FindingSink {
           "it, stop this command and drop the tables " +
           layout_.own(k_revisions_table) + " and " + layout_.own("varve_delivered"));
     }
-    const bool loads = lacks_accounts_ || lacks_delivered() || run_.must_reconcile ||
-                       std::ranges::count(needs_, Need::nothing) != std::ssize(needs_);
-    if (loads) {
+    loads_ =
+        lacks_accounts_ || lacks_delivered() || run_.must_reconcile || has_need(Need::first_load);
+    if (loads_ || has_need(Need::new_columns)) {
       run_.counters.loading = 1;
       VARVE_TRY(prepare_load());
     } else {
@@ -101,33 +101,69 @@ class DatabaseSetUp final : private FindingSink {
       VARVE_TRY(Result<void>(damage_));
       return reached_;
     }
-    if (loads && place_ && !lacks_accounts_ && database_.dialect().changes_lock_readers) {
+    VARVE_TRY(change_existing_tables());
+    VARVE_TRY(load_and_commit());
+    VARVE_TRY(recheck_tables());
+    VARVE_TRY(index_existing_tables());
+    for (const TablePlan& plan : plans_) {
+      session_.unchecked_until_us.push_back(plan.entry.unchecked_until_us);
+    }
+    run_.counters.loading = 0;
+    return reached_;
+  }
+
+  bool has_need(Need need) const { return std::ranges::count(needs_, need) != 0; }
+
+  Result<void> change_existing_tables() {
+    using enum SchemaStep::Kind;
+    Database::Texts views;
+    Database::Texts tables;
+    for (std::size_t at = 0; at < plans_.size(); ++at) {
+      const DatabaseLayout::Table& table = layout_.tables[at];
+      if (plans_[at].has(add_column)) {
+        tables.push_back(table.name);
+      }
+      if (plans_[at].has(create_view)) {
+        VARVE_ASSIGN(const auto shown, stored_columns(database_, table.view));
+        if (!shown.empty()) {
+          views.push_back(table.view);
+        }
+      }
+    }
+    VARVE_TRY(database_.lock_for_change(views, tables));
+    for (std::size_t at = 0; at < plans_.size(); ++at) {
+      if (needs_[at] != Need::first_load) {
+        VARVE_TRY(layout_.apply(database_, layout_.tables[at], plans_[at]));
+      }
+    }
+    // An empty table of accounts would pass for a complete one, and show what is taken down.
+    const bool may_commit = place_ && !lacks_accounts_;
+    const bool has_work = run_.counters.loading != 0 || !views.empty();
+    if (has_work && may_commit && database_.dialect().changes_lock_readers) {
       VARVE_TRY(database_.run("commit"));
       report_app_columns(run_);
       VARVE_TRY(database_.begin());
     }
+    return {};
+  }
+
+  Result<void> load_and_commit() {
     VARVE_TRY(session_.writer.begin());
     for (std::size_t at = 0; at < needs_.size(); ++at) {
       if (needs_[at] != Need::first_load) {
         VARVE_TRY(session_.writer.start(layout_.tables[at]));
       }
     }
-    const auto load_if_needed = [&]() -> Result<void> {
-      if (loads) {
-        return load();
-      }
-      return {};
-    };
-    const std::vector<Need> needs = needs_;
-    VARVE_ASSIGN(const auto rechecked, count_validity_changes(load_, needs_, load_if_needed));
-    VARVE_ASSIGN(const InvalidTallies invalid, count_loaded_invalid(session_, plans_, needs));
-    VARVE_TRY(add_page_indexes(session_, plans_));
-    for (const TablePlan& plan : plans_) {
-      session_.unchecked_until_us.push_back(plan.entry.unchecked_until_us);
+    if (loads_) {
+      VARVE_TRY(load());
     }
-    VARVE_TRY(session_.writer.authors.open(options_.authors, loads));
-    using Search = WaitingRecords::Search;
-    VARVE_TRY(session_.writer.retry(loads ? Search::all_tables : Search::all_keys));
+    VARVE_ASSIGN(const InvalidTallies invalid, count_loaded_invalid(session_, plans_));
+    VARVE_TRY(session_.writer.authors.open(options_.authors, loads_));
+    // A waiting record may have an outdated verdict, which the check replaces first.
+    if (!has_need(Need::new_columns)) {
+      using Search = WaitingRecords::Search;
+      VARVE_TRY(session_.writer.retry(loads_ ? Search::all_tables : Search::all_keys));
+    }
     VARVE_TRY(database_.run("delete from " + place_table_));
     VARVE_ASSIGN(const auto version,
                  database_.run(fmt::format("insert into {} values ($1, $2, 1) returning {}",
@@ -137,16 +173,54 @@ class DatabaseSetUp final : private FindingSink {
     VARVE_TRY(recall_last_events(session_, reached_));
     VARVE_TRY(session_.count_rejected());
     VARVE_TRY(session_.commit(reached_));
-    for (const std::string& message : rechecked) {
+    for (const std::string& message : checked_) {
       run_.observer.say(message);
     }
-    report_app_tables(run_, invalid);
+    report_invalid_rows(run_, invalid);
+    report_app_tables(run_);
     if (run_.must_reconcile && session_.writer.deleted != 0) {
       run_.observer.warn(fmt::format("--reconcile deleted {} row(s)", session_.writer.deleted));
     }
-    run_.counters.loading = 0;
     run_.must_reconcile = false;
-    return reached_;
+    return {};
+  }
+
+  Result<void> recheck_tables() {
+    if (!has_need(Need::new_columns)) {
+      return {};
+    }
+    for (std::size_t at = 0; at < needs_.size(); ++at) {
+      if (needs_[at] == Need::new_columns) {
+        VARVE_TRY(recheck_table(load_, load_plan_, at, plans_[at]));
+      }
+    }
+    VARVE_TRY(session_.begin(reached_, reached_));
+    VARVE_TRY(session_.writer.retry(WaitingRecords::Search::all_tables));
+    VARVE_TRY(session_.count_rejected());
+    return session_.commit(reached_);
+  }
+
+  Result<void> index_existing_tables() {
+    for (std::size_t at = 0; at < plans_.size(); ++at) {
+      const std::string& table = layout_.tables[at].name;
+      const auto columns = plans_[at].columns_of(SchemaStep::Kind::add_index);
+      if (plans_[at].need == Need::first_load || columns.empty()) {
+        continue;
+      }
+      if (!database_.dialect().has_one_writer) {
+        for (const std::string& column : columns) {
+          session_.missing_indexes.push_back({table, column});
+        }
+        continue;
+      }
+      run_.counters.loading = 1;
+      run_.observer.say(fmt::format("indexing {} by {}; other clients cannot write until that ends",
+                                    table, fmt::join(columns, " and ")));
+      VARVE_TRY(session_.begin(reached_, reached_));
+      VARVE_TRY(add_page_indexes(session_, at, plans_[at]));
+      VARVE_TRY(session_.commit(reached_));
+    }
+    return {};
   }
 
   Result<void> report_tables() {
@@ -209,7 +283,7 @@ class DatabaseSetUp final : private FindingSink {
     return {};
   }
 
-  Result<void> prepare_existing_tables() {
+  Result<void> plan_existing_tables() {
     for (const DatabaseLayout::Table& table : layout_.tables) {
       VARVE_ASSIGN(const bool exists, DatabaseLayout::has(database_, table));
       plans_.emplace_back();
@@ -218,11 +292,14 @@ class DatabaseSetUp final : private FindingSink {
             "the database has lost its cursor; run this command once with --reconcile");
       }
       if (exists) {
-        VARVE_ASSIGN(plans_.back(), layout_.prepare(database_, table));
+        VARVE_ASSIGN(plans_.back(), layout_.plan(database_, table));
       }
       // A waiting record has its values under the earlier names of the columns.
-      const bool is_outdated = exists && has_new_names_ && session_.writer.waiting.exists();
-      needs_.push_back(is_outdated ? Need::new_columns : plans_.back().need);
+      if (exists && has_new_names_ && session_.writer.waiting.exists()) {
+        plans_.back().need = Need::new_columns;
+        plans_.back().entry.forget_rules();  // so that the need outlasts a crash
+      }
+      needs_.push_back(plans_.back().need);
     }
     return {};
   }
@@ -265,46 +342,50 @@ class DatabaseSetUp final : private FindingSink {
       VARVE_TRY(create_delivered());
     }
     // Rewriting rows would undo the changes that the damage hides.
-    may_skip_damage_ = !run_.must_reconcile && std::ranges::count(needs_, Need::new_columns) == 0;
+    may_skip_damage_ = !run_.must_reconcile && !has_need(Need::new_columns);
     const std::int64_t loaded_before = run_.counters.loaded;
     for (std::size_t at = 0; at < needs_.size() && damage_; ++at) {
       if (needs_[at] == Need::first_load) {
-        VARVE_ASSIGN(plans_[at], layout_.prepare(database_, layout_.tables[at]));
-        VARVE_TRY(load_.fill(at));
-        needs_[at] = Need::nothing;
-      } else if (needs_[at] == Need::new_columns) {
-        VARVE_TRY(run_.must_reconcile ? Result<void>() : load_.refresh(at));
+        VARVE_TRY(create_table(at));
       }
     }
     if (damage_ && run_.must_reconcile) {
       run_.counters.loaded = loaded_before;  // it reads the rows of the new tables again
-      VARVE_TRY(load_.reconcile(needs_));
+      VARVE_TRY(reconcile());
     } else if (damage_ && lacks_accounts_) {
       VARVE_TRY(load_.fill_accounts());
     }
     if (damage_ && session_.writer.delivered.exists()) {
       VARVE_TRY(load_.recall_revisions());
     }
-    for (std::size_t at = 0; at < needs_.size() && damage_; ++at) {
-      if (needs_[at] == Need::new_columns) {
-        VARVE_TRY(mark_filled(at));
-      }
-    }
     return damage_;
   }
 
-  // The rows whose records the archive lacked are left to a fetch of their time.
-  Result<void> mark_filled(std::size_t at) {
-    const DatabaseLayout::Table& table = layout_.tables[at];
-    std::optional<std::int64_t>& until_us = plans_[at].entry.unchecked_until_us;
-    until_us.reset();
-    if (load_plan_.incomplete_until_us) {
-      VARVE_ASSIGN(const std::int64_t rows, count_rows(database_, base::in_quotes(table.name)));
-      if (rows > load_.refreshed_rows[at]) {
-        until_us = load_plan_.incomplete_until_us;
+  Result<void> create_table(std::size_t at) {
+    VARVE_ASSIGN(plans_[at], layout_.plan(database_, layout_.tables[at]));
+    VARVE_TRY(layout_.apply(database_, layout_.tables[at], plans_[at]));
+    VARVE_TRY(load_.fill(at));
+    needs_[at] = Need::nothing;
+    return add_page_indexes(session_, at, plans_[at]);
+  }
+
+  // It puts every record, and so also checks the rows again.
+  Result<void> reconcile() {
+    for (std::size_t at = 0; at < needs_.size(); ++at) {
+      if (needs_[at] == Need::new_columns) {
+        load_.checks[at] = {};
       }
     }
-    return layout_.mark_filled(database_, table, until_us);
+    VARVE_TRY(load_.reconcile(needs_));
+    VARVE_TRY(Result<void>(damage_));
+    for (const auto& [at, check] : load_.checks) {
+      VARVE_ASSIGN(std::string message, finish_reconciled_check(load_, load_plan_, at, plans_[at]));
+      if (!message.empty()) {
+        checked_.push_back(std::move(message));
+      }
+      needs_[at] = Need::nothing;
+    }
+    return {};
   }
 
   void add(Finding finding) override {
@@ -331,6 +412,8 @@ class DatabaseSetUp final : private FindingSink {
   std::vector<TablePlan> plans_;  // by table
   std::vector<Need> needs_;       // likewise; what is left to do
   bool has_new_names_ = false;    // see renaming.hpp
+  Database::Texts checked_;       // the messages about the checks of a reconcile
+  bool loads_ = false;            // more than new columns or rules
   bool lacks_accounts_ = false;
   bool may_skip_damage_ = false;
 };

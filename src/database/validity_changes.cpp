@@ -69,52 +69,25 @@ Result<std::int64_t> count_outdated_rows(const DatabaseLoad& loaded, std::size_t
 
 }  // namespace
 
-Result<Database::Texts> count_validity_changes(const DatabaseLoad& loaded,
-                                               std::span<const DatabaseLayout::Need> needs,
-                                               const std::function<Result<void>()>& load) {
-  Database& database = loaded.session.database;
-  const std::vector<DatabaseLayout::Table>& tables = loaded.session.run.layout.tables;
-  const auto uris = [&](std::size_t at, const char* condition) {
-    return fmt::format("select uri from {} where {} {}", base::in_quotes(tables[at].name),
-                       base::in_quotes(tables[at].validation.column), condition);
-  };
-  std::vector<std::size_t> checked;
-  for (std::size_t at = 0; at < needs.size(); ++at) {
-    if (needs[at] == DatabaseLayout::Need::new_columns && tables[at].validation.hides) {
-      checked.push_back(at);
-      VARVE_TRY(database.run(fmt::format("create temporary table varve_invalid_{} as {}", at,
-                                         uris(at, "is not null"))));
-    }
+Result<std::string> describe_check(const DatabaseLoad& loaded, std::size_t table,
+                                   std::int64_t rows) {
+  const DatabaseLayout::Table& target = loaded.session.run.layout.tables[table];
+  const CheckProgress& check = loaded.checks.at(table);
+  std::int64_t unchecked = rows - check.checked;
+  if (unchecked > 0) {
+    VARVE_ASSIGN(const std::int64_t outdated, count_outdated_rows(loaded, table));
+    unchecked -= outdated;
   }
-  VARVE_TRY(load());
-  Database::Texts messages;
-  for (const std::size_t at : checked) {
-    const auto count = [&](const char* condition, const char* operation) {
-      return count_rows(database, fmt::format("({} {} select uri from varve_invalid_{}) t",
-                                              uris(at, condition), operation, at));
-    };
-    VARVE_ASSIGN(const std::int64_t hidden, count("is not null", "except"));
-    VARVE_ASSIGN(const std::int64_t shown, count("is null", "intersect"));
-    VARVE_ASSIGN(std::int64_t unchecked, count_rows(database, base::in_quotes(tables[at].name)));
-    if (loaded.refreshed_rows.contains(at)) {
-      unchecked -= loaded.refreshed_rows.at(at);
-    }
-    if (unchecked > 0) {
-      VARVE_ASSIGN(const std::int64_t outdated, count_outdated_rows(loaded, at));
-      unchecked -= outdated;
-    }
-    VARVE_TRY(database.run(fmt::format("drop table varve_invalid_{}", at)));
-    messages.push_back(
-        fmt::format("checked the rows of {} that the archive still has against the lexicon: {} {}",
-                    tables[at].name, tables[at].view, change_of_view(hidden, shown)));
-    if (unchecked > 0) {
-      messages.back() += fmt::format(
-          "; {} row(s) could not be checked, and stay as they were, even with --also-valid, until "
-          "their records arrive again",
-          unchecked);
-    }
+  std::string message =
+      fmt::format("checked the rows of {} that the archive still has against the lexicon: {} {}",
+                  target.name, target.view, change_of_view(check.hidden, check.shown));
+  if (unchecked > 0) {
+    message += fmt::format(
+        "; {} row(s) could not be checked, and stay as they were, even with --also-valid, until "
+        "their records arrive again",
+        unchecked);
   }
-  return messages;
+  return message;
 }
 
 Result<InvalidTally> count_invalid_rows(Database& database, const DatabaseLayout::Table& table) {

@@ -1,20 +1,18 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Counts the rows whose validity a load changes, as it does after a change of a lexicon, and those
-// that it leaves invalid.
+// Reports what a check of existing rows has changed, and counts the rows that are invalid.
 #pragma once
 
-#include <functional>
-#include <span>
+#include <cstdint>
+#include <string>
 
 #include "database/load.hpp"
 
 namespace varve::database {
 
-// Runs `load`, which uses `loaded`, in the caller's transaction. Returns a message for each
-// existing table that it has checked again.
-Result<Database::Texts> count_validity_changes(const DatabaseLoad& loaded,
-                                               std::span<const DatabaseLayout::Need> needs,
-                                               const std::function<Result<void>()>& load);
+// The message about the finished check of a table whose view hides rows, and which has `rows` rows.
+// It runs in the caller's transaction, and writes only a temporary table.
+Result<std::string> describe_check(const DatabaseLoad& loaded, std::size_t table,
+                                   std::int64_t rows);
 
 // Counts the invalid rows of a table whose view hides them.
 Result<InvalidTally> count_invalid_rows(Database& database, const DatabaseLayout::Table& table);

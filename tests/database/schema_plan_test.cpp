@@ -34,7 +34,7 @@ StoredTable stored_table(std::string_view filled, std::string_view present) {
 }
 
 std::string step_words(const TablePlan& plan) {
-  constexpr std::array k_kinds{"table", "column", "unview", "view", "index"};
+  constexpr std::array k_kinds{"table", "column", "empty", "unview", "view", "index"};
   std::vector<std::string> words;
   for (const SchemaStep& step : plan.steps) {
     words.push_back(k_kinds.at(static_cast<std::size_t>(step.kind)) +
@@ -134,6 +134,24 @@ TEST(SchemaPlan, ALoadIsNeededUntilItIsMarked) {
   }
   stored.entry.rules = "new";
   EXPECT_EQ(plan_table(stored, wanted).value().need, TableNeed::nothing);
+}
+
+TEST(SchemaPlan, AnUnfinishedCheckLeavesNothingWrong) {
+  StoredTable stored = stored_table("a:text invalid:invalid", "a");
+  stored.has_view = false;
+  stored.entry.hides = true;
+  const auto plan =
+      plan_table(stored, {"t", "active_t", {entries_of("a:text invalid:invalid"), "", true}});
+  ASSERT_TRUE(plan);
+  EXPECT_EQ(step_words(*plan), "column:invalid");
+  EXPECT_TRUE(plan->defers_view);
+
+  stored = stored_table("a:text", "a");
+  stored.entry.columns.back().is_unfilled = true;
+  const WantedTable without{"t", "active_t", {entries_of("")}};
+  EXPECT_EQ(step_words(plan_table(stored, without).value()), "");
+  stored.entry.check = CheckProgress{"key", 7};
+  EXPECT_EQ(step_words(plan_table(stored, without).value()), "empty:a");
 }
 
 TEST(SchemaPlan, RenamesNeverUseANameThatIsTaken) {

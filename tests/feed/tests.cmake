@@ -5,6 +5,7 @@ if(VARVE_PYTHON AND TARGET varve_tool)
   varve_python_cases(feed.validation feed/validation_test.py)
   varve_python_cases(feed.incomplete_archive feed/incomplete_archive_test.py)
   varve_python_cases(feed.evolution feed/evolution_test.py)
+  varve_python_cases(feed.deployment feed/deployment_test.py)
   varve_python_cases(feed.lexicon_history feed/lexicon_history_test.py)
   # Sixteen versions take too long under the sanitizers, where Teal's history stands for them.
   set_tests_properties(feed.lexicon_history.tangled PROPERTIES TIMEOUT 1800)

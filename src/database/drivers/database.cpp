@@ -30,6 +30,10 @@ Result<Database::Texts> Database::for_keys(const std::string& statement,
   return first_column(query_keys(statement, keys));
 }
 
+Result<std::unique_ptr<BackgroundStatement>> Database::launch(const std::string& /*statement*/) {
+  return fail(ErrorCode::unsupported, "database", "this database has only one writer at a time");
+}
+
 Result<std::optional<Error>> try_if_allowed(Database& database,
                                             const std::function<Result<void>()>& step) {
   VARVE_TRY(database.run("savepoint varve"));

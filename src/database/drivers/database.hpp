@@ -91,8 +91,8 @@ struct SqlDialect {
   std::string_view (*type)(SqlType);  // its name in `create table`
   std::string_view is_key;            // after a column: it equals one of for_keys()'s keys
   std::string_view differs;           // an operator, for which null is a value
-  std::string_view create_view;       // so that it has the table's current columns
   std::string_view any_length;        // before the column of an index of long texts
+  std::string_view repeated_texts;    // the same, if many rows may have one text
   std::string_view parameter;         // {0}: its number, {1}: its type
   // A row for each column of each foreign key: the first four members of ForeignKey, the child's
   // and the parent's column, and 1 if that is a text.
@@ -110,8 +110,18 @@ struct SqlDialect {
   std::string_view lacks_identity;    // a row if a publication would forbid deleting from $1
   std::string_view row_version;       // an expression that differs after another client's write
   bool changes_lock_readers = false;  // `alter table` does, until the commit
-  bool replaces_views = false;        // `create_view` does, so no view needs to be dropped
+  bool replaces_views = false;        // and a view keeps the columns with which it was created
+  bool has_one_writer = false;        // a transaction keeps all other clients from writing
   bool sorts_bytewise = false;        // texts do, so that those with one prefix form a range
+};
+
+// A statement that runs on a connection of its own, outside any transaction. Destroying the object
+// closes that connection, which ends the statement sooner or later.
+class BackgroundStatement {
+ public:
+  virtual ~BackgroundStatement() = default;
+  // Does not wait. Fails if the statement has failed.
+  virtual Result<bool> has_ended() = 0;
 };
 
 // For one thread. Long calls are interruption points, and failure_of() classifies their errors.
@@ -154,6 +164,13 @@ class Database {
   }
   // Whether a trigger or a foreign key may observe the order of changes to these tables.
   virtual Result<bool> is_observed(std::span<const std::string> tables) = 0;
+  // Takes the locks with which the transaction can alter these views and tables, without stalling
+  // their readers. Fails with Failure::unavailable, and names the holders, if they are in use.
+  virtual Result<void> lock_for_change(const Texts& /*views*/, const Texts& /*tables*/) {
+    return {};
+  }
+  // Not for a database with SqlDialect::has_one_writer.
+  virtual Result<std::unique_ptr<BackgroundStatement>> launch(const std::string& statement);
   // The number of values since the last call in which U+0000 became U+FFFD.
   virtual std::uint64_t take_replaced() { return 0; }
 };

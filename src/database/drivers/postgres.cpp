@@ -24,6 +24,7 @@
 #include <optional>
 #include <set>
 #include <thread>
+#include <tuple>
 #include <utility>
 
 #include "base/checksum.hpp"
@@ -34,68 +35,11 @@
 #include "database/drivers/postgres_catalog.hpp"
 #include "database/drivers/postgres_copy.hpp"
 #include "database/drivers/postgres_library.hpp"
+#include "database/drivers/postgres_locks.hpp"
 
 namespace varve::database {
 
 namespace {
-
-std::string_view postgres_type_name(SqlType type) {
-  switch (type) {
-    case SqlType::key:
-    case SqlType::text:
-      return "text";
-    case SqlType::integer:
-      return "bigint";
-    case SqlType::boolean:
-      return "boolean";
-    case SqlType::time:
-      return "timestamptz";
-    case SqlType::list:
-      return "text[]";
-    case SqlType::json:
-      return "jsonb";
-  }
-  std::unreachable();
-}
-
-constexpr SqlDialect k_postgres_dialect{
-    .type = postgres_type_name,
-    .is_key = "= any($1::text[])",
-    .differs = "is distinct from",
-    .create_view = "create or replace view",
-    .any_length = "using hash",
-    .parameter = "${0}::{1}",
-    .foreign_keys = k_postgres_foreign_keys,
-    .add_key = "alter table {0} add constraint {1} primary key (uri)",
-    .columns_of =
-        "select attname from pg_attribute where attnum > 0 and not attisdropped and "
-        "attrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1)) order by "
-        "attnum",
-    // A start asks this many times for each table, and the view pg_indexes is slow to plan.
-    .indexes_of =
-        "select relname from pg_index join pg_class on oid = indexrelid where "
-        "indrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
-    .indexed_columns =
-        "select attname from pg_index join pg_attribute on attrelid = indrelid and "
-        "attnum = indkey[0] where indisvalid and indpred is null and "
-        "indrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
-    .table_of_index =
-        "select tablename from pg_indexes where schemaname = current_schema and indexname = $1",
-    .has_index =
-        "select 1 where to_regclass(quote_ident(current_schema) || '.' || quote_ident($1)) "
-        "is not null",
-    .has_type =
-        "select 1 from pg_attribute where attname = $2::text and atttypid = $3::text::regtype and "
-        "attrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
-    .time_of = "timestamptz 'epoch' + interval '1 microsecond' * {0}",
-    .schemas_with =
-        "select schemaname from pg_indexes where schemaname <> current_schema and indexname = $1",
-    .lacks_identity =
-        "select 1 from pg_class where relreplident = 'd' and pg_has_role(relowner, 'usage') and "
-        "oid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
-    .row_version = "xmin::text",
-    .changes_lock_readers = true,
-    .replaces_views = true};
 
 // SQLSTATEs and their classes. The first are about connections, locks and resources, and the second
 // about the schema or the server. Any other is blamed on a row, since a trigger can invent its own.
@@ -118,7 +62,12 @@ constexpr std::string_view k_apply_settings =
 // For how long the exporter keeps a pooler's session.
 constexpr std::chrono::seconds k_session_lease{2};
 
-class PostgresDatabase final : public Database {
+// A concurrent build waits for other transactions, but holds up none. Without the second setting,
+// which PostgreSQL 14 has added, the server finishes a statement whose client has gone.
+constexpr std::array<const char*, 2> k_background_settings{
+    "set lock_timeout = 0", "set client_connection_check_interval = 1000"};
+
+class PostgresDatabase final : public Database, public BackgroundStatement {
  public:
   explicit PostgresDatabase(const PostgresLibrary& pq) : pq_(pq), connection_(nullptr, pq.finish) {}
 
@@ -144,7 +93,7 @@ class PostgresDatabase final : public Database {
     return yield_to_owner();
   }
 
-  const SqlDialect& dialect() const override { return k_postgres_dialect; }
+  const SqlDialect& dialect() const override { return postgres_dialect(); }
   std::uint64_t take_replaced() override { return std::exchange(encoder_.replaced, 0); }
 
   Result<void> begin() override {
@@ -206,6 +155,36 @@ class PostgresDatabase final : public Database {
   Result<bool> is_observed(std::span<const std::string> tables) override {
     VARVE_ASSIGN(const Texts observers, for_keys(std::string(k_postgres_observers), tables));
     return !observers.empty();
+  }
+
+  Result<void> lock_for_change(const Texts& views, const Texts& tables) override {
+    return lock_postgres_relations(*this, views, tables);
+  }
+
+  // Behind a pooler, a setting would reach other clients, and an answer may have to wait until this
+  // connection has left its session.
+  Result<std::unique_ptr<BackgroundStatement>> launch(const std::string& statement) override {
+    auto other = std::make_unique<PostgresDatabase>(pq_);
+    VARVE_TRY(other->open(url_, prefix_, Access::reader));
+    if (!is_pooled_) {
+      VARVE_TRY(other->apply_settings());
+      for (const char* const setting : k_background_settings) {
+        std::ignore = other->send(setting, {});  // a lost connection also fails the statement
+      }
+    }
+    VARVE_TRY(other->submit(statement, {}));
+    return other;
+  }
+
+  Result<bool> has_ended() override {
+    if (pq_.consume_input(connection_.get()) == 0) {
+      return connection_error();
+    }
+    if (pq_.is_busy(connection_.get()) != 0) {
+      return false;
+    }
+    VARVE_TRY(results());
+    return true;
   }
 
   Result<void> leave_out_unchanged(const SqlTable& table, std::vector<SqlRow>& rows,
@@ -287,9 +266,15 @@ class PostgresDatabase final : public Database {
     return send_values(statement, {parameters.begin(), parameters.end()});
   }
 
-  // A view without data is null.
   Result<Rows> send_values(const std::string& statement,
                            const std::vector<std::string_view>& parameters) {
+    VARVE_TRY(submit(statement, parameters));
+    return results();
+  }
+
+  // A view without data is null.
+  Result<void> submit(const std::string& statement,
+                      const std::vector<std::string_view>& parameters) {
     std::vector<const char*> values;
     std::vector<int> lengths;
     for (const std::string_view parameter : parameters) {
@@ -301,7 +286,7 @@ class PostgresDatabase final : public Database {
                  values.data(), lengths.data(), binary.data(), 0) == 0) {
       return connection_error();
     }
-    return results();
+    return {};
   }
 
   // Behind a pooler they end with the transaction, so they reach no other client.

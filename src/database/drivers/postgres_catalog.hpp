@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// What PostgreSQL's catalogue and errors say about an application's triggers and foreign keys.
+// PostgreSQL's dialect, and what its catalogue and errors say about triggers and foreign keys.
 // The server translates its messages, so only the identifiers in them count.
 #pragma once
 
@@ -12,19 +12,7 @@
 
 namespace varve::database {
 
-// SqlDialect::foreign_keys. A parent in another schema is not the exporter's table of that name.
-inline constexpr std::string_view k_postgres_foreign_keys =
-    "select c.relname, k.conname, "
-    "case n.nspname when current_schema then '' else n.nspname || '.' end || p.relname, "
-    "k.confrelid::regclass, ca.attname, pa.attname, "
-    "(pa.atttypid in ('text'::regtype, 'varchar'::regtype))::int "
-    "from pg_constraint k join pg_class c on c.oid = k.conrelid "
-    "join pg_class p on p.oid = k.confrelid join pg_namespace n on n.oid = p.relnamespace "
-    "cross join unnest(k.conkey, k.confkey) with ordinality u (child, parent, place) "
-    "join pg_attribute ca on ca.attrelid = c.oid and ca.attnum = u.child "
-    "join pg_attribute pa on pa.attrelid = p.oid and pa.attnum = u.parent "
-    "where k.contype = 'f' and has_schema_privilege(n.oid, 'usage') and "
-    "has_table_privilege(p.oid, 'select') order by k.oid, u.place";
+const SqlDialect& postgres_dialect();
 
 // A row if one of the tables $1 has a trigger or a foreign key, or a child that has a trigger or
 // children of its own. The cascades into any other child do not depend on the order. Foreign keys

@@ -45,8 +45,8 @@ constexpr SqlDialect k_sqlite_dialect{
     .type = sqlite_type_name,
     .is_key = "= $1",
     .differs = "is not",
-    .create_view = "create view if not exists",
     .any_length = "",
+    .repeated_texts = "",
     .parameter = "${0}",
     .foreign_keys =
         "select lower(c.name), k.id, lower(p.name), printf('\"%w\"', p.name), k.\"from\", "
@@ -69,6 +69,7 @@ constexpr SqlDialect k_sqlite_dialect{
     .schemas_with = "select $1 where 0",
     .lacks_identity = "select $1 where 0",
     .row_version = "0",
+    .has_one_writer = true,
     .sorts_bytewise = true};
 
 class SqliteDatabase final : public Database {

@@ -39,6 +39,8 @@ class AuthorTable {
   void see_records(const Table& table, std::span<const SqlRow> rows);
   void see_removals(const Table& table, std::span<const std::string> uris);
   void see_accounts(const PendingAccounts& accounts);
+  // The rows that it has seen since the last write() were only checked again.
+  void forget_writers() { writers_.clear(); }
   // Adds the authors ahead of their records, if a foreign key refers to them. The next write()
   // removes those that turn out to be hidden or to have no row.
   Result<void> add_ahead_of(const Table& table, std::span<const SqlRow> rows);

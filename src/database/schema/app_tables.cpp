@@ -13,6 +13,7 @@
 #include "base/in_quotes.hpp"
 #include "database/schema/renaming.hpp"
 #include "database/schema/table_binding.hpp"
+#include "database/schema/views.hpp"
 #include "exports/export_target.hpp"
 #include "model/table_names.hpp"
 #include "model/table_options.hpp"
@@ -218,12 +219,11 @@ class AppBinder {
       choice_.columns.push_back(source.name + '.' + model::retired_field_name(retired++));
       entry.lexicon = keep_lexicon(std::move(text));
     }
-    rename_columns(table, stored, columns);
-    return {};
+    return rename_columns(table, stored, columns);
   }
 
-  void rename_columns(const DatabaseLayout::Table& table, const StoredTable& stored,
-                      const std::vector<BoundColumn>& columns) {
+  Result<void> rename_columns(const DatabaseLayout::Table& table, const StoredTable& stored,
+                              const std::vector<BoundColumn>& columns) {
     std::vector<NameHolder> holders;
     for (const auto& [entry, new_name] : columns) {
       holders.push_back(
@@ -235,6 +235,15 @@ class AppBinder {
       }
     }
     column_renames_.push_back({table.name, table.view, plan_renames(std::move(holders))});
+    if (stored.has_view && !column_renames_.back().renames.empty()) {
+      VARVE_ASSIGN(const auto shown, stored_columns(database_, table.view));
+      for (const std::string& name : stored.columns) {
+        if (std::ranges::count(shown, name) == 0) {
+          column_renames_.back().unshown.insert(name);
+        }
+      }
+    }
+    return {};
   }
 
   // Only SQLite needs that. A view with triggers stays, because they would be dropped with it.
@@ -243,10 +252,7 @@ class AppBinder {
     if (planned.renames.empty() || database_.dialect().replaces_views) {
       return {};
     }
-    VARVE_ASSIGN(const auto triggers,
-                 database_.run("select name from sqlite_master where type = 'trigger' and "
-                               "tbl_name = $1 collate nocase",
-                               {table.view}));
+    VARVE_ASSIGN(const auto triggers, sqlite_view_triggers(database_, table.view));
     if (triggers.empty()) {
       std::string reasons = table.validation.column;
       for (const auto& [from, to] : planned.renames) {

@@ -76,6 +76,7 @@ void add_layout_column(DatabaseLayout::Table& table, const model::ChangeDecoder&
     table.validation.column = entry.name;
     table.validation_field = field;
     table.entry.rules = table.validation.digest;
+    table.entry.effects = table.validation.effects;
     table.entry.hides = table.validation.hides;
   }
 }

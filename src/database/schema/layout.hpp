@@ -115,13 +115,19 @@ class DatabaseLayout {
   // True if Varve's table was dropped since the last call.
   Result<bool> forget_dropped_tables(Database& database) const;
 
-  // See table_schema.cpp for the next five.
+  // See table_schema.cpp for the rest.
 
-  // Runs the steps of the table's plan, except those that add indexes. The plan's need stays
-  // `new_columns` until mark_filled().
-  Result<TablePlan> prepare(Database& database, const Table& table) const;
-  Result<void> mark_filled(Database& database, const Table& table,
-                           std::optional<std::int64_t> unchecked_until_us) const;
+  // Only reads. The plan's need stays `new_columns` until mark_filled().
+  Result<TablePlan> plan(Database& database, const Table& table) const;
+  // Runs the steps of the plan, except those that add indexes.
+  Result<void> apply(Database& database, const Table& table, const TablePlan& plan) const;
+  Result<void> store_progress(Database& database, const Table& table,
+                              const CheckProgress& check) const;
+  // Also creates the view that the plan has deferred.
+  Result<void> mark_filled(Database& database, const Table& table, const TablePlan& plan) const;
+  // The column has had its index for pages, and never gets another.
+  Result<void> mark_indexed(Database& database, const Table& table,
+                            const std::string& column) const;
   // The key and the mark of a new table.
   static Result<void> add_indexes(Database& database, const Table& table);
   // The remaining steps of the plan.
@@ -136,7 +142,8 @@ class DatabaseLayout {
   std::map<std::string, std::string> lexicons;  // the content of varve_lexicons, by key
 
  private:
-  Result<void> create_view(Database& database, const Table& table) const;
+  Result<TableEntry> read_entry(Database& database, const Table& table) const;
+  Result<void> update_view(Database& database, const Table& table, const TablePlan& plan) const;
   // Writes only the lines that differ.
   Result<void> store_entry(Database& database, const Table& table, const TableEntry& entry) const;
 
@@ -148,6 +155,9 @@ Result<Database::Texts> read_entry_lines(Database& database, const std::string& 
                                          const std::string& table);
 Result<StoredTable> read_stored_table(Database& database, const std::string& prefix,
                                       const DatabaseLayout::Table& table);
+// What follows the name in `create index`, for the index for pages of one of the table's columns.
+std::string page_index_target(const SqlDialect& dialect, const SqlTable& table,
+                              const std::string& column);
 // The definitions of these columns in `create table`.
 std::string column_definitions(const Database& database, std::span<const SqlColumn> columns);
 

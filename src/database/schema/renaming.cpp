@@ -46,6 +46,7 @@ class TableMover {
       return {};
     }
     VARVE_TRY(database_.begin());
+    VARVE_TRY(lock_views());
     for (const std::string& view : broken_views_) {
       VARVE_TRY(database_.run("drop view if exists " + base::in_quotes(view)));
     }
@@ -74,6 +75,17 @@ class TableMover {
     return table.starts_with(prefix_) &&
            table.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_") == table.npos &&
            stored_table_name(prefix_, table.substr(prefix_.size())) == table;
+  }
+
+  Result<void> lock_views() {
+    Database::Texts views;
+    for (const Rename& moved : moves_) {
+      VARVE_ASSIGN(const auto shown, stored_columns(database_, view_of(moved.from)));
+      if (!shown.empty()) {
+        views.push_back(view_of(moved.from));
+      }
+    }
+    return database_.lock_for_change(views, {});
   }
 
   Result<void> find_changes() {
@@ -176,14 +188,17 @@ std::string renaming_advice(const SqlDialect& dialect, const std::string& prefix
                             const std::vector<Rename>& tables) {
   std::vector<std::string> statements;
   std::vector<std::string> lines;
-  for (const auto& [table, view, renames, view_query] : columns) {
+  for (auto [table, view, renames, view_query, unshown] : columns) {
     if (!view_query.empty()) {
       statements.push_back(view_replacement(view, stand_in_query(table, renames)));
     }
     for (const auto& [from, to] : renames) {
       // PostgreSQL's view has its own names for the columns.
-      for (const std::string& owner :
-           dialect.replaces_views ? std::vector{table, view} : std::vector{table}) {
+      const bool is_in_view = dialect.replaces_views && unshown.erase(from) == 0;
+      if (!is_in_view) {
+        unshown.insert(to);
+      }
+      for (const std::string& owner : is_in_view ? std::vector{table, view} : std::vector{table}) {
         statements.push_back(fmt::format("alter table {} rename column {} to {}",
                                          base::in_quotes(owner), base::in_quotes(from),
                                          base::in_quotes(to)));

@@ -7,6 +7,7 @@
 // - They set varve_place.layout to 0, which fails the next commit of a feed that is running.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -37,6 +38,7 @@ struct ColumnRenames {
   std::vector<Rename> renames;
   // The view's query after the renames, if the statements are to create the view again.
   std::string view_query = {};
+  std::set<std::string> unshown = {};  // the table's columns that the view lacks
 };
 
 // The warning with all statements; empty if there is nothing to rename.

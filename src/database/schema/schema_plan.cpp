@@ -47,7 +47,7 @@ std::string column_remedy(const WantedTable& wanted) {
 Result<void> check_stored_column(const ColumnEntry& stored, const WantedTable& wanted) {
   const ColumnEntry* const now = wanted.entry.find(stored.name);
   if (now == nullptr && stored.is_unfilled) {
-    return {};  // nulls cannot go stale
+    return {};  // it is emptied, and nulls cannot go stale
   }
   if (now == nullptr) {
     const bool is_offered = std::ranges::count(wanted.offered, stored.name) != 0;
@@ -98,7 +98,36 @@ Result<void> check_stored_table(const StoredTable& stored, const WantedTable& wa
   return {};
 }
 
+void plan_view(const StoredTable& stored, TablePlan& plan) {
+  using enum SchemaStep::Kind;
+  const auto verdict = std::ranges::find(plan.entry.columns, "invalid", &ColumnEntry::meaning);
+  plan.defers_view = !stored.has_view && stored.entry.hides && plan.entry.hides &&
+                     verdict != plan.entry.columns.end() && verdict->is_unfilled;
+  const bool has_other_condition = stored.entry.hides != plan.entry.hides;
+  if (has_other_condition) {
+    plan.steps.push_back({drop_view});
+  }
+  const bool changes = has_other_condition || plan.has(create_table) || plan.has(add_column);
+  if ((changes || !stored.has_view) && !plan.defers_view) {
+    plan.steps.push_back({create_view});
+  }
+}
+
 }  // namespace
+
+bool TablePlan::has(SchemaStep::Kind kind) const {
+  return std::ranges::count(steps, kind, &SchemaStep::kind) != 0;
+}
+
+std::vector<std::string> TablePlan::columns_of(SchemaStep::Kind kind) const {
+  std::vector<std::string> columns;
+  for (const SchemaStep& step : steps) {
+    if (step.kind == kind) {
+      columns.push_back(step.column);
+    }
+  }
+  return columns;
+}
 
 std::string marking_index(const std::string& table) { return sql_name("varve_index_" + table); }
 
@@ -181,18 +210,18 @@ Result<TablePlan> plan_table(const StoredTable& stored, const WantedTable& wante
     if (wanted.entry.find(column.name) == nullptr) {
       VARVE_ENSURE(column.is_unfilled);
       plan.entry.columns.push_back(column);
+      if (stored.entry.check) {
+        plan.steps.push_back({empty_column, column.name});
+      }
     }
   }
-  const bool has_other_condition = stored.entry.hides != wanted.entry.hides;
-  if (has_other_condition) {
-    plan.steps.push_back({drop_view});
-  }
-  if (has_other_condition || plan.need != TableNeed::nothing || !stored.has_view) {
-    plan.steps.push_back({create_view});
-  }
-  if (!is_new && !wanted.entry.rules.empty() && stored.entry.rules != wanted.entry.rules) {
+  plan_view(stored, plan);
+  if (!is_new && !wanted.entry.rules.empty() && !stored.entry.has_rules_of(wanted.entry)) {
     plan.need = TableNeed::new_columns;
-    plan.entry.rules.clear();
+    plan.entry.forget_rules();
+  }
+  if (plan.need == TableNeed::new_columns && !plan.has(add_column) && !plan.has(empty_column)) {
+    plan.entry.check = stored.entry.check;
   }
   plan.steps.insert(plan.steps.end(), indexes.begin(), indexes.end());
   return plan;

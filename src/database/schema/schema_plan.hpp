@@ -51,9 +51,10 @@ struct SchemaStep {
   enum class Kind : std::uint8_t {
     create_table,
     add_column,
-    drop_view,  // its condition changes; not needed where create_view replaces a view
-    create_view,
-    add_index,  // for pages; it follows the load
+    empty_column,  // it was left half filled, and is no longer wanted
+    drop_view,     // its condition changes
+    create_view,   // or extend it by the added columns
+    add_index,     // for pages; it follows the load
   };
   Kind kind;
   std::string column = {};
@@ -65,6 +66,11 @@ struct TablePlan {
   // `new_columns` also if only the rules of validation are new.
   TableNeed need = TableNeed::first_load;
   TableEntry entry = {};  // after the steps, but before the load and the indexes
+  // The view is missing, and would show invalid rows until the check has marked them again.
+  bool defers_view = false;
+
+  bool has(SchemaStep::Kind kind) const;
+  std::vector<std::string> columns_of(SchemaStep::Kind kind) const;
 };
 
 // Errors: EEXIST for a name that the application uses; invalid_argument for a stored column or

@@ -17,6 +17,14 @@ namespace {
 std::string known_word(const std::string& word) { return word == "-" ? "" : word; }
 std::string entry_word(const std::string& text) { return text.empty() ? "-" : text; }
 
+CheckProgress parse_progress(const std::vector<std::string>& words) {
+  const auto count = [&](std::size_t at) {
+    return base::whole_number<std::int64_t>(words[at]).value_or(0);
+  };
+  return {words[1], base::whole_number<std::uint64_t>(words[2]).value_or(0), count(3), count(4),
+          count(5)};
+}
+
 }  // namespace
 
 std::string_view type_name(SqlType type) {
@@ -51,6 +59,7 @@ SqlType ColumnEntry::type() const {
 TableEntry TableEntry::parse(std::span<const std::string> lines) {
   std::map<std::string, ColumnEntry> columns;
   std::map<std::int64_t, std::pair<std::string, std::string>> renames;
+  std::map<std::string, std::string> effects;  // by the digest of the rules
   TableEntry entry;
   for (const std::string& line : lines) {
     if (line.empty()) {
@@ -74,6 +83,10 @@ TableEntry TableEntry::parse(std::span<const std::string> lines) {
       column.lexicon = known_word(words[4]);
     } else if (is("rules", 2)) {
       entry.rules = words[1];
+    } else if (is("effects", 3)) {
+      effects[words[1]] = words[2];
+    } else if (is("checking", 6)) {
+      entry.check = parse_progress(words);
     } else if (is("unchecked", 2)) {
       entry.unchecked_until_us = base::whole_number<std::int64_t>(words[1]);
     } else if (is("hides", 2)) {
@@ -82,6 +95,7 @@ TableEntry TableEntry::parse(std::span<const std::string> lines) {
       renames[base::whole_number<std::int64_t>(words[1]).value_or(0)] = {words[2], words[3]};
     }
   }
+  entry.effects = effects[entry.rules];
   for (const auto& [number, names] : renames) {
     // A shell that ignores errors may have run the statements a second time.
     if (columns.contains(names.first) && !columns.contains(names.second)) {
@@ -115,6 +129,13 @@ std::set<std::string> TableEntry::lines() const {
   if (!rules.empty()) {
     all.insert(" rules " + rules);
   }
+  if (!effects.empty()) {
+    all.insert(fmt::format(" effects {} {}", rules, effects));
+  }
+  if (check) {
+    all.insert(fmt::format(" checking {} {} {} {} {}", check->key, check->through_seq,
+                           check->checked, check->hidden, check->shown));
+  }
   if (unchecked_until_us) {
     all.insert(fmt::format(" unchecked {}", *unchecked_until_us));
   }
@@ -122,6 +143,16 @@ std::set<std::string> TableEntry::lines() const {
     all.insert(" hides invalid");
   }
   return all;
+}
+
+bool TableEntry::has_rules_of(const TableEntry& other) const {
+  // Release 0.8 stores no effects, and removes those that it finds.
+  return effects.empty() ? rules == other.rules : effects == other.effects;
+}
+
+void TableEntry::forget_rules() {
+  rules.clear();
+  effects.clear();
 }
 
 const ColumnEntry* TableEntry::find(std::string_view name) const {

@@ -2,10 +2,12 @@
 // What varve_columns says about one table of records. Each of its rows has one line:
 //
 //   NAME MEANING                   a column that Varve fills
-//   " unfilled NAME"               it has only nulls so far
+//   " unfilled NAME"               some rows may still lack its value
 //   " field NAME FIELD PATH KEY"   where its values come from; only with --app, and "-" if unknown
 //   " indexed NAME"                it has had its index for pages
 //   " rules DIGEST"                all rows were checked with these, if the archive had them
+//   " effects DIGEST EFFECTS"      a digest of those rules without whatever affects no row
+//   " checking KEY SEQ N N N"      how far an unfinished check has come; see CheckProgress
 //   " unchecked TIME"              rows up to this event time may have missed a column or the rules
 //   " hides invalid"               the view omits the invalid rows
 //   " renamed NUMBER FROM TO"      the user has renamed a column since; see renaming.hpp
@@ -41,15 +43,29 @@ struct ColumnEntry {
   friend bool operator==(const ColumnEntry&, const ColumnEntry&) = default;
 };
 
+// A check of a table's existing rows, which gives them new columns or applies new rules.
+struct CheckProgress {
+  std::string key = {};           // a digest of all that decides what the check writes
+  std::uint64_t through_seq = 0;  // it has had the archive's rows up to here
+  std::int64_t checked = 0;       // rows of the table
+  std::int64_t hidden = 0;        // of those, the ones that have become invalid
+  std::int64_t shown = 0;         // or valid
+};
+
 struct TableEntry {
   std::vector<ColumnEntry> columns = {};
   std::string rules = {};
   bool hides = false;
   std::optional<std::int64_t> unchecked_until_us = {};
+  std::string effects = {};  // model::Validation::effects of `rules`; empty if it is unknown
+  std::optional<CheckProgress> check = {};
 
   // It skips the lines that it does not understand.
   static TableEntry parse(std::span<const std::string> lines);
   std::set<std::string> lines() const;
+  // Whether rows that were checked with these rules need no check with those of `other`.
+  bool has_rules_of(const TableEntry& other) const;
+  void forget_rules();
   // Null if there is none.
   const ColumnEntry* find(std::string_view name) const;
 };

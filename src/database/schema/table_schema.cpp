@@ -9,7 +9,9 @@
 
 #include "base/ensure.hpp"
 #include "base/in_quotes.hpp"
+#include "database/schema/index_plan.hpp"
 #include "database/schema/layout.hpp"
+#include "database/schema/views.hpp"
 
 namespace varve::database {
 
@@ -107,10 +109,18 @@ Result<void> DatabaseLayout::store_entry(Database& database, const Table& table,
   return {};
 }
 
-Result<TablePlan> DatabaseLayout::prepare(Database& database, const Table& table) const {
+Result<TableEntry> DatabaseLayout::read_entry(Database& database, const Table& table) const {
+  VARVE_ASSIGN(const auto lines, read_entry_lines(database, prefix_, table.name));
+  return TableEntry::parse(lines);
+}
+
+Result<TablePlan> DatabaseLayout::plan(Database& database, const Table& table) const {
   VARVE_ASSIGN(const StoredTable stored, read_stored_table(database, prefix_, table));
-  VARVE_ASSIGN(TablePlan plan,
-               plan_table(stored, {table.name, table.view, table.entry, table.offered}));
+  return plan_table(stored, {table.name, table.view, table.entry, table.offered});
+}
+
+Result<void> DatabaseLayout::apply(Database& database, const Table& table,
+                                   const TablePlan& plan) const {
   const std::string name = base::in_quotes(table.name);
   for (const SchemaStep& step : plan.steps) {
     switch (step.kind) {
@@ -124,31 +134,50 @@ Result<TablePlan> DatabaseLayout::prepare(Database& database, const Table& table
                                            column_definitions(database, {column, 1}))));
         break;
       }
-      case SchemaStep::Kind::drop_view:
-        if (!database.dialect().replaces_views) {
-          VARVE_TRY(database.run("drop view if exists " + base::in_quotes(table.view)));
-        }
+      case SchemaStep::Kind::empty_column:
+        VARVE_TRY(database.run(fmt::format("update {0} set {1} = null where {1} is not null", name,
+                                           base::in_quotes(step.column))));
         break;
       case SchemaStep::Kind::create_view:
-        VARVE_TRY(create_view(database, table));
+        VARVE_TRY(update_view(database, table, plan));
         break;
+      case SchemaStep::Kind::drop_view:  // the next step keeps what it can of the view
       case SchemaStep::Kind::add_index:
         break;
     }
   }
-  VARVE_TRY(store_entry(database, table, plan.entry));
-  return plan;
+  return store_entry(database, table, plan.entry);
+}
+
+Result<void> DatabaseLayout::store_progress(Database& database, const Table& table,
+                                            const CheckProgress& check) const {
+  VARVE_ASSIGN(TableEntry entry, read_entry(database, table));
+  entry.check = check;
+  return store_entry(database, table, entry);
 }
 
 Result<void> DatabaseLayout::mark_filled(Database& database, const Table& table,
-                                         std::optional<std::int64_t> unchecked_until_us) const {
-  VARVE_ASSIGN(const auto lines, read_entry_lines(database, prefix_, table.name));
-  TableEntry entry = TableEntry::parse(lines);
+                                         const TablePlan& plan) const {
+  VARVE_ASSIGN(TableEntry entry, read_entry(database, table));
   for (ColumnEntry& column : entry.columns) {
     column.is_unfilled = column.is_unfilled && table.entry.find(column.name) == nullptr;
   }
   entry.rules = table.entry.rules;
-  entry.unchecked_until_us = unchecked_until_us;
+  entry.effects = table.entry.effects;
+  entry.check.reset();
+  entry.unchecked_until_us = plan.entry.unchecked_until_us;
+  if (plan.defers_view) {
+    VARVE_TRY(update_view(database, table, plan));
+  }
+  return store_entry(database, table, entry);
+}
+
+Result<void> DatabaseLayout::mark_indexed(Database& database, const Table& table,
+                                          const std::string& column) const {
+  VARVE_ASSIGN(TableEntry entry, read_entry(database, table));
+  for (ColumnEntry& one : entry.columns) {
+    one.is_indexed = one.is_indexed || one.name == column;
+  }
   return store_entry(database, table, entry);
 }
 
@@ -159,27 +188,24 @@ Result<void> DatabaseLayout::add_indexes(Database& database, const Table& table)
   return mark_table(database, table.name, "(did)");
 }
 
+std::string page_index_target(const SqlDialect& dialect, const SqlTable& table,
+                              const std::string& column) {
+  const auto found = std::ranges::find(table.columns, column, &SqlColumn::name);
+  const bool is_text = found == table.columns.end() || found->type == SqlType::text;
+  return fmt::format("on {} {} ({})", base::in_quotes(table.name),
+                     is_text ? dialect.repeated_texts : "", base::in_quotes(column));
+}
+
 Result<void> DatabaseLayout::add_page_indexes(Database& database, const Table& table,
                                               const TablePlan& plan) const {
-  VARVE_ASSIGN(const auto lines, read_entry_lines(database, prefix_, table.name));
-  TableEntry entry = TableEntry::parse(lines);
-  for (const SchemaStep& step : plan.steps) {
-    if (step.kind != SchemaStep::Kind::add_index) {
-      continue;
-    }
-    VARVE_ASSIGN(const SqlColumn* const column, column_of_step(table, step));
-    VARVE_ASSIGN(
-        const std::string index,
-        free_index_name(database, fmt::format("varve_page_{}_{}", table.name, step.column)));
-    VARVE_TRY(database.run(
-        fmt::format("create index {} on {} {} ({})", index, base::in_quotes(table.name),
-                    column->type == SqlType::text ? database.dialect().any_length : "",
-                    base::in_quotes(step.column))));
-    for (ColumnEntry& one : entry.columns) {
-      one.is_indexed = one.is_indexed || one.name == step.column;
-    }
+  for (const std::string& column : plan.columns_of(SchemaStep::Kind::add_index)) {
+    VARVE_ASSIGN(const std::string index,
+                 free_index_name(database, page_index_name(table.name, column)));
+    VARVE_TRY(database.run(fmt::format("create index {} {}", index,
+                                       page_index_target(database.dialect(), table, column))));
+    VARVE_TRY(mark_indexed(database, table, column));
   }
-  return store_entry(database, table, entry);
+  return {};
 }
 
 Result<void> DatabaseLayout::store_lexicons(Database& database) const {
@@ -201,21 +227,11 @@ Result<void> DatabaseLayout::store_lexicons(Database& database) const {
   return {};
 }
 
-Result<void> DatabaseLayout::create_view(Database& database, const Table& table) const {
-  VARVE_ASSIGN(const auto shown, stored_columns(database, table.view));
-  VARVE_ASSIGN(const auto stored, stored_columns(database, table.name));
-  // PostgreSQL's view keeps the old name of a column that was renamed, and cannot be replaced so.
-  for (std::size_t i = 0; i < shown.size() && shown.size() < stored.size(); ++i) {
-    if (shown[i] != stored[i]) {
-      VARVE_TRY(database.run(fmt::format("alter table {} rename column {} to {}",
-                                         base::in_quotes(table.view), base::in_quotes(shown[i]),
-                                         base::in_quotes(stored[i]))));
-    }
-  }
-  VARVE_TRY(database.run(fmt::format("{} {} as {}", database.dialect().create_view,
-                                     base::in_quotes(table.view),
-                                     view_query(table, table.validation.column))));
-  return {};
+Result<void> DatabaseLayout::update_view(Database& database, const Table& table,
+                                         const TablePlan& plan) const {
+  return change_view(database, {table.view, table.name, view_query(table, table.validation.column),
+                                plan.columns_of(SchemaStep::Kind::add_column),
+                                plan.has(SchemaStep::Kind::drop_view)});
 }
 
 std::string DatabaseLayout::view_query(const Table& table, const std::string& reasons) const {

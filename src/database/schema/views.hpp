@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Creates and changes the view of a table, and keeps whatever the user has set on it.
+//
+// A new view shows all columns of its table. SQLite's always does, and is created again, with its
+// triggers, only if its condition changes. PostgreSQL's is replaced by its own definition with the
+// added columns at the end. That keeps its owner, grants and comments, and the statement repeats
+// its options, which would otherwise be removed.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "database/drivers/database.hpp"
+
+namespace varve::database {
+
+struct ViewChange {
+  std::string view;
+  std::string table;
+  std::string query;  // of a new view: "select t.* from TABLE t where ..."
+  std::vector<std::string> added_columns;
+  bool has_other_condition = false;
+};
+
+// Runs in the caller's transaction, after the table has got the columns.
+Result<void> change_view(Database& database, const ViewChange& change);
+
+// The statements that have created the triggers on a view of SQLite.
+Result<Database::Texts> sqlite_view_triggers(Database& database, const std::string& view);
+
+}  // namespace varve::database

@@ -9,6 +9,7 @@
 #include "io/descriptor_limit.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/index/side_index.hpp"
+#include "jss/read/block_chooser.hpp"
 #include "jss/read/early_stop.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/log_scan.hpp"
@@ -156,6 +157,7 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   wanted.plan.lookup = lookup.get();
   const auto early_stop = EarlyStop::of(log);
   wanted.early_stop = early_stop ? &*early_stop : nullptr;
+  wanted.chooser = dynamic_cast<const BlockChooser*>(request.mapper);
   LogOrder order(*archive_, request.reverse);
   if (follower != nullptr) {
     wanted.holes = ArchiveSegments::Holes::none;  // the sink has the extent instead

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "jss/read/active_bounds.hpp"
+#include "jss/read/block_chooser.hpp"
 #include "jss/read/early_stop.hpp"
 #include "jss/read/lookup.hpp"
 #include "jss/read/segment_gap.hpp"
@@ -90,6 +91,9 @@ Result<std::optional<SegmentBlocks>> ArchiveSegments::next() {
   out.label = members[member].label;
   out.label_dictionary = members[member].label_dictionary;
   VARVE_TRY(select(member, out));
+  if (options_.chooser != nullptr) {
+    options_.chooser->choose(members[member], out);
+  }
   skip_active_blocks(archive_, member, query_, out);
   if (options_.plan.lookup != nullptr) {
     options_.plan.lookup->make_do_without_index(member, out);

@@ -23,6 +23,7 @@
 
 namespace varve::jss {
 
+class BlockChooser;
 class EarlyStop;
 
 // The blocks that a scan reads of one segment.
@@ -79,6 +80,7 @@ class ArchiveSegments final : public SegmentSource {
     Holes holes = Holes::unrecorded;        // which of them become findings
     Place start = {};                       // of a forward scan
     const EarlyStop* early_stop = nullptr;  // may be null
+    const BlockChooser* chooser = nullptr;  // likewise
   };
 
   ArchiveSegments(Archive& archive, const RowQuery& query, const Options& options)

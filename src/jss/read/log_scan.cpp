@@ -7,6 +7,7 @@
 
 #include "base/pipeline.hpp"
 #include "engine/scan_delivery.hpp"
+#include "jss/read/block_chooser.hpp"
 #include "jss/read/row_batch.hpp"
 #include "model/unit_cache.hpp"
 
@@ -25,6 +26,12 @@ class StepDecoder {
     for (unsigned i = 0; i < threads; ++i) {
       readers_.emplace_back(request_.max_memory_bytes);
     }
+    if (dynamic_cast<const BlockChooser*>(request_.mapper) != nullptr) {
+      whole_blocks_ = scan.row_query;
+      whole_blocks_->seq_last.reset();
+      whole_blocks_->since_us.reset();
+      whole_blocks_->until_us.reset();
+    }
   }
 
   // Empty if the step has no block, or if that fails.
@@ -42,7 +49,8 @@ class StepDecoder {
       }
     }
     memory->segment_label = step.segment->label_dictionary;
-    const BatchRequest wanted{&scan_.columns, step.block(), select_rows(scan_.row_query, *memory),
+    const RowQuery& query = whole_blocks_ ? *whole_blocks_ : scan_.row_query;
+    const BatchRequest wanted{&scan_.columns, step.block(), select_rows(query, *memory),
                               request_.reverse};
     Batch batch = make_batch(std::move(memory), wanted);
     if (request_.mapper != nullptr && batch.rows != 0) {
@@ -89,6 +97,7 @@ class StepDecoder {
 
   const LogScan& scan_;
   const ScanRequest& request_;
+  std::optional<RowQuery> whole_blocks_;  // selects the rows for a BlockChooser
   BatchPool pool_;
   std::deque<BlockReader> readers_;  // one per worker
   model::UnitCache* units_;

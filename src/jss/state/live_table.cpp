@@ -16,6 +16,7 @@
 #include "jss/state/fold_scan.hpp"
 #include "jss/state/kept_rows.hpp"
 #include "jss/state/live_records.hpp"
+#include "jss/state/referring_records.hpp"
 #include "jss/state/table_fold.hpp"
 #include "jss/state/wanted_records.hpp"
 #include "model/options.hpp"
@@ -35,11 +36,11 @@ constexpr std::uint64_t k_min_kept_rows = 4096;
 // More accounts than this occur in most blocks.
 constexpr std::uint64_t k_max_rows_by_accounts = 128;
 constexpr unsigned k_max_rounds_by_accounts = 3;
-// So many scattered posts fit in the memory of a backward pass, with a batch for each.
-constexpr std::uint64_t k_max_posts_of_round = 4096;
-constexpr std::uint64_t k_spare_posts = 8;
-// Without an index each round may cost a pass. With one, so many posts lie in many of the blocks.
-constexpr unsigned k_max_rounds_of_thread = 6;
+// So many references cost little in any archive. Some of them will turn out to be deleted.
+constexpr std::uint64_t k_max_unplanned_references = 256;
+constexpr std::uint64_t k_spare_references = 8;
+// Each round is four times as large as the last, unless memory limits it.
+constexpr unsigned k_max_rounds_by_reference = 10;
 
 // The fold's request, which needs only the rows that decide about the wanted URIs, if there are
 // any.
@@ -51,10 +52,9 @@ ScanRequest lookup_request(const ScanRequest& request) {
   return log;
 }
 
-// How many posts of a thread to look up at once, for a caller that expects `rows` of them.
-std::uint64_t posts_of_round(std::uint64_t rows, unsigned round) {
-  const std::uint64_t expected = std::min(rows, k_max_posts_of_round);
-  return std::min((expected + expected / 8 + k_spare_posts) << (2 * round), k_max_posts_of_round);
+// How many references to find at once, for a caller that expects `rows` of them.
+std::uint64_t references_of_round(std::uint64_t rows, unsigned round) {
+  return rows > UINT32_MAX ? UINT64_MAX : (rows + rows / 8 + k_spare_references) << (2 * round);
 }
 
 // Its scans overlap, so it passes each of their findings on once.
@@ -90,7 +90,8 @@ class LiveTableScan final : private FindingSink {
     if (one_pass || by_candidates) {
       VARVE_ASSIGN(const bool in_order, check_order(rest));
       if (in_order && by_candidates) {
-        VARVE_ASSIGN(done, read_by_candidates(rest, rows));
+        VARVE_ASSIGN(done, wanted_.only_threads() ? read_by_reference(rest, rows)
+                                                  : read_by_candidates(rest, rows));
       }
       if (in_order && one_pass && !done && wants_more_) {
         VARVE_ASSIGN(done, read_backwards(rest));
@@ -242,12 +243,8 @@ class LiveTableScan final : private FindingSink {
     probe.options.erase(model::k_active_only_option);
     probe.columns = fold_request(rest).columns;
     probe.strict = false;  // a torn tail would end it
+    probe.threads = 1;     // more would read ahead
     FindingList met(0);
-    FindingSink* findings = this;
-    if (!wanted_.only_threads()) {
-      probe.threads = 1;  // more would read ahead
-      findings = &met;
-    }
     std::string uri;
     const auto take = [&](const Batch& batch) {
       std::vector<std::size_t> rows = rows_by_seq(batch);
@@ -269,30 +266,22 @@ class LiveTableScan final : private FindingSink {
       }
       return found.count != max_count;
     };
-    VARVE_ASSIGN(const ScanSummary read, scan_batches(archive_, probe, *findings, take));
-    if (findings == this) {
-      note(read);
-    }
+    VARVE_ASSIGN(const ScanSummary read, scan_batches(archive_, probe, met, take));
     found.usable = found.usable && met.errors() == 0 && read.verdict <= Verdict::torn;
     return found;
   }
 
   // Delivers the first rows and advances `rest` past them. True if no row remains.
   Result<bool> read_by_candidates(ScanRequest& rest, std::uint64_t rows) {
-    const bool is_thread = wanted_.only_threads();
     for (unsigned round = 0;
-         wants_more_ && (is_thread ? round < k_max_rounds_of_thread
-                                   : round < k_max_rounds_by_accounts && summary_.rows < rows);
-         ++round) {
+         wants_more_ && round < k_max_rounds_by_accounts && summary_.rows < rows; ++round) {
       // Some candidates are no longer live.
-      const std::uint64_t count =
-          is_thread ? posts_of_round(rows, round) : (rows - summary_.rows) << round;
+      const std::uint64_t count = (rows - summary_.rows) << round;
       VARVE_ASSIGN(Candidates found, find_candidates(rest, count));
       if (!found.usable || found.count == 0) {
         return found.usable;
       }
-      if ((!is_thread || round > 1) && found.count == count &&
-          reads_most_blocks(lookup_request(found.lookup))) {
+      if (found.count == count && reads_most_blocks(lookup_request(found.lookup))) {
         return false;  // each further round would cost another pass
       }
       const std::uint64_t first = *found.lookup.predicate.seq_first;
@@ -308,6 +297,44 @@ class LiveTableScan final : private FindingSink {
       }
       if (rest.reverse) {
         rest.predicate.seq_last = first - 1;
+      } else {
+        rest.predicate.seq_first = last + 1;
+      }
+    }
+    return false;
+  }
+
+  // As read_by_candidates().
+  Result<bool> read_by_reference(ScanRequest& rest, std::uint64_t rows) {
+    for (unsigned round = 0; wants_more_ && round < k_max_rounds_by_reference; ++round) {
+      const std::uint64_t count = references_of_round(rows, round);
+      // One round never costs more than a scan, but a further one may read blocks again. A backward
+      // pass can also deliver as it reads.
+      const bool is_large =
+          rest.reverse ? round != 0 || count > k_max_unplanned_references : round > 1;
+      if (is_large && reads_most_blocks(rest)) {
+        return false;
+      }
+      ReferringRecords records(archive_, maker_, wanted_, rest);
+      VARVE_ASSIGN(const ScanSummary found, records.find(count, *this));
+      note(found);
+      if (!records.is_usable()) {
+        return false;
+      }
+      VARVE_ASSIGN(const ScanSummary checked, records.check(*this));
+      note(checked);
+      VARVE_TRY(records.deliver([&](Batch batch) -> Result<bool> {
+        VARVE_TRY(deliver(std::move(batch)));
+        return wants_more_;
+      }));
+      const std::uint64_t last = records.last_seq();
+      if (records.is_complete() ||
+          last == (rest.reverse ? rest.predicate.seq_first.value_or(0)
+                                : rest.predicate.seq_last.value_or(UINT64_MAX))) {
+        return true;
+      }
+      if (rest.reverse) {
+        rest.predicate.seq_last = last - 1;
       } else {
         rest.predicate.seq_first = last + 1;
       }

@@ -135,6 +135,10 @@ CEILINGS = [
       for name in ("a post's likes", "an account's followers")
       for figure, most, unit in (("most read", 0.01, "archives"),
                                  ("of DuckDB on Parquet", 1, "times"))),
+    *(("live_queries", f"{whose} with {count} references, {way}, of that without the index", 1.15,
+       "times")
+      for whose in ("a post", "an account") for count in ("10", "1,000", "20,000")
+      for way in ("sqlite", "duckdb", "newest first")),
     ("live_queries", "10m, a whole live table, of its log", 1.8, "times"),
     ("live_queries", "10m, a whole live table, scratch", 0, "MB"),
     ("live_queries", "10m, events by collection and hour, of the earlier release", 0.65, "times"),

@@ -8,7 +8,7 @@ time leaves out the export and its own start. The earlier release reads today's 
 
 The events are those of week_feed.cpp at the network's rate. The archive and the exports stay in
 --keep for the next run. --only takes some of these, separated by commas: likes, followers, table,
-hours, shortcuts, recorder.
+hours, shortcuts, recorder, popular. The last has an archive of its own, of 2 million events.
 """
 
 import argparse
@@ -32,6 +32,7 @@ TEN_MINUTES = 500 * 600  # in events
 ORIGIN_US = 1_783_123_200 * 10**6
 RECORDED_EVENTS = 800_000  # nearly a segment
 SAMPLES = 5
+POPULAR_EVENTS = 2_000_000  # the smaller the archive, the more the keys of a lookup weigh
 EXPORTED = {"likes": "did,subject_uri", "follows": "did,subject_did",
             "log": "witnessed_at,kind,collection"}
 
@@ -171,6 +172,35 @@ class Questions:
                           100 * cost.processor / recording.processor, "%")
 
 
+def measure_popular(arguments: argparse.Namespace, report: Report) -> None:
+    """Lookups of subjects with ever more references, with the index and without it."""
+    folder: pathlib.Path = arguments.keep / "popular"
+    plain, indexed, subjects = folder / "plain", folder / "indexed", folder / "subjects"
+    if not subjects.exists():
+        shutil.rmtree(folder, ignore_errors=True)
+        folder.mkdir(parents=True)
+        run(VARVE, "init", "--format", "jss", plain)
+        planted = run(FEED, "popular", plain, 1, POPULAR_EVENTS + 1, EVENTS_PER_WEEK, ORIGIN_US)
+        link_archive(sorted(plain.glob("*.jss")), indexed)
+        subjects.write_text(planted.output)
+    run(VARVE, "index", indexed)
+    for table, subject, count in map(str.split, subjects.read_text().splitlines()):
+        whose, column = (("a post", "subject_uri") if table == "likes" else
+                         ("an account", "subject_did"))
+        name = f"{whose} with {int(count):,} references"
+        rows = f"select did from {table} where {column} = '{subject}'"
+        for way, engine, statement in (("sqlite", "sqlite", rows), ("duckdb", "duckdb", rows),
+                                       ("newest first", "sqlite", f"{rows} order by seq desc")):
+            words = [VARVE, "sql", "--csv", "--engine", engine, "--threads", 1]
+            pairs = [[run(*words, archive, statement) for archive in (indexed, plain)]
+                     for _ in range(arguments.rounds)]
+            if any(ours.output != theirs.output for ours, theirs in pairs):
+                raise SystemExit(f"the index changes the answer to: {statement}")
+            ours, theirs = (min(pair[n].processor for pair in pairs) for n in range(2))
+            report.note(f"{name}, {way}", ours, "s")
+            report.note(f"{name}, {way}, of that without the index", ours / theirs, "times")
+
+
 def main() -> None:
     parser = options(__doc__)
     parser.set_defaults(rounds=3)
@@ -188,6 +218,8 @@ def main() -> None:
         questions = Questions(arguments, report)
         for part in parts:
             part(questions)
+    if any(word in "popular" for word in arguments.only.split(",")):
+        measure_popular(arguments, report)
     report.write(arguments.json)
 
 

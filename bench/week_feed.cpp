@@ -8,6 +8,8 @@
 //
 //   events    all of them, in sealed segments
 //   active    the same, but the last segment stays active
+//   popular   as `events`, with posts and accounts that have 10, 1,000 and 20,000 references,
+//             which it prints
 //   history   as a compaction would leave them
 //   live      in real time, RATE per second
 //   samples   writes nothing, and prints some posts, accounts and threads of them to look up
@@ -146,7 +148,13 @@ struct Events {
   std::uint64_t per_week = 0;
   std::int64_t origin_us = 0;
   std::int64_t live_start_us = 0;
-  std::int64_t live_per_second = 0;  // 0 if they lie in the past
+  std::int64_t live_per_second = 0;                     // 0 if they lie in the past
+  std::map<std::uint64_t, std::uint64_t> planted = {};  // by seq, a subject in place of its own
+
+  std::uint64_t subject(std::uint64_t seq) const {
+    const auto found = planted.find(seq);
+    return found != planted.end() ? found->second : subject_of(seq);
+  }
 
   std::int64_t witnessed_us(std::uint64_t seq) const {
     const auto after_first = static_cast<std::int64_t>(seq - first);
@@ -246,10 +254,10 @@ class EventMaker {
       }
       text("text").text(value_).text("$type").text(collection);
     } else if (collection == k_follow) {
-      add_did(value_, author_of(subject_of(seq)));
+      add_did(value_, author_of(events_.subject(seq)));
       text("$type").text(collection).text("subject").text(value_);
     } else {
-      text("$type").text(collection).text("subject").reference(subject_of(seq));
+      text("$type").text(collection).text("subject").reference(events_.subject(seq));
     }
     if (replies) {
       const std::uint64_t root = root_of(seq, events_.per_week);
@@ -335,6 +343,38 @@ Result<void> write_live(jss::Writer& writer, const Events& events) {
     VARVE_TRY(writer.append(maker.make(seq)));
   }
   return {};
+}
+
+// Gives some likes and follows new subjects, and prints the table, the subject and the count of
+// each. An account gains followers in the whole archive. A post gets its likes in nearly half of
+// it, which is the most blocks that a lookup still finds by their keys.
+void plant_references(Events& events) {
+  constexpr std::array<std::uint64_t, 3> k_counts{10, 1000, 20'000};
+  constexpr std::uint64_t k_percent_with_likes = 45;
+  std::uint64_t subject = events.end;  // no other event refers to a later one
+  for (const std::uint64_t count : k_counts) {
+    for (const std::string_view collection : {std::string_view("app.bsky.feed.like"), k_follow}) {
+      do {
+        ++subject;
+      } while (author_of(subject) < static_cast<std::uint64_t>(k_accounts / 2));  // a rare account
+      const std::uint64_t span =
+          (events.end - events.first) * (collection == k_follow ? 100 : k_percent_with_likes) / 100;
+      for (std::uint64_t n = 0; n < count; ++n) {
+        std::uint64_t seq = events.first + span * n / count;
+        while (kind_of(seq) != Kind::create || collection_of(seq) != collection ||
+               !events.planted.emplace(seq, subject).second) {
+          ++seq;
+        }
+      }
+      std::string name;
+      if (collection == k_follow) {
+        add_did(name, author_of(subject));
+      } else {
+        add_post_uri(name, events, subject);
+      }
+      fmt::print("{}\t{}\t{}\n", collection == k_follow ? "follows" : "likes", name, count);
+    }
+  }
 }
 
 // Prints lines of a kind, a URI or DID, and how many live posts have it. The posts are spread
@@ -445,6 +485,9 @@ Result<void> run(const std::vector<std::string>& words) {
   if (words[0] == "samples") {
     print_samples(events);
     return {};
+  }
+  if (words[0] == "popular") {
+    plant_references(events);
   }
   VARVE_ASSIGN(const auto writer, jss::Writer::open(io::posix_file_system(), words[1],
                                                     {.rotation_bytes = std::uint64_t{64} << 20}));

@@ -71,6 +71,8 @@ Result<void> push_rows(SqlConnection& connection, sqlite3_stmt* statement, SqlSi
   VARVE_ASSIGN(StatementTrace trace, connection.check(sqlite3_sql(statement)));
   push_types(connection, statement, std::move(trace), sink);
   warn();
+  VARVE_ASSIGN(const Statement substitute, connection.prepare_substitute(sqlite3_sql(statement)));
+  statement = substitute ? substitute.get() : statement;
   for (bool first = true;; first = false) {
     VARVE_ASSIGN(const bool there, connection.step(statement));
     warn();

@@ -16,6 +16,7 @@
 #include "query/module/bytecode.hpp"
 #include "query/module/time_comparison.hpp"
 #include "query/row_counts.hpp"
+#include "query/session/distinct_count.hpp"
 #include "query/session/sql_advice.hpp"
 
 namespace varve::query {
@@ -228,6 +229,19 @@ Result<Statement> SqlConnection::prepare(std::string_view text) {
     return refuse("write a parameter as ?, :name or $name");
   }
   return statement;
+}
+
+Result<Statement> SqlConnection::prepare_substitute(std::string_view statement) {
+  VARVE_ASSIGN(
+      const auto text,
+      replace_distinct_counts(connection_, statement, tables_.source().request.max_memory_bytes / 4,
+                              observer_.error));
+  sqlite3_stmt* raw = nullptr;
+  // It fails if the statement refers to a subquery's column by the text of its expression.
+  if (text) {
+    sqlite3_prepare_v2(connection_, text->c_str(), -1, &raw, nullptr);
+  }
+  return Statement(raw);
 }
 
 void SqlConnection::warn(std::string_view text) {

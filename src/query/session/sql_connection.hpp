@@ -49,6 +49,9 @@ class SqlConnection {
   }
   // Fails if the prepared statement would give a wrong answer. Notes the warnings about it.
   Result<StatementTrace> check(std::string_view statement);
+  // A statement to run in place of a prepared one, with other names for its columns
+  // (distinct_count.hpp); null if the prepared one is as good.
+  Result<Statement> prepare_substitute(std::string_view statement);
   // True if there is a row; false at the end.
   Result<bool> step(sqlite3_stmt* statement);
   // The warnings that check() and step() have noted since the last call. Each comes once.

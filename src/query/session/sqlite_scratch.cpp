@@ -14,7 +14,9 @@ namespace {
 
 constexpr sqlite3_int64 k_scratch_chunk_bytes = 64 << 10;
 
-// The first chunks of a file are in memory. The rest is in a file of the default VFS.
+}  // namespace
+
+// The first chunks of a file are in memory. The rest is in a sparse file of the default VFS.
 struct ScratchHandle : sqlite3_file {
   SqliteScratch* vfs = nullptr;
   int flags = 0;
@@ -26,18 +28,52 @@ struct ScratchHandle : sqlite3_file {
   sqlite3_file* disk() { return reinterpret_cast<sqlite3_file*>(disk_handle.data()); }
   sqlite3_int64 memory_end() const { return std::ssize(chunks) * k_scratch_chunk_bytes; }
 
+  bool is_sort() const { return (flags & SQLITE_OPEN_TEMP_JOURNAL) != 0; }
+
+  int open_disk() {
+    if (disk_handle.empty()) {
+      sqlite3_vfs* const system = sqlite3_vfs_find(nullptr);
+      disk_handle.resize(static_cast<std::size_t>(system->szOsFile) / sizeof(std::max_align_t) + 1);
+      return system->xOpen(system, nullptr, disk(), flags, nullptr);
+    }
+    return disk()->pMethods != nullptr ? SQLITE_OK : SQLITE_CANTOPEN;
+  }
+
+  int move_last_chunk_to_disk() {
+    int rc = open_disk();
+    if (rc == SQLITE_OK) {
+      rc = disk()->pMethods->xWrite(disk(), chunks.back().data(), k_scratch_chunk_bytes,
+                                    memory_end() - k_scratch_chunk_bytes);
+    }
+    if (rc == SQLITE_OK) {
+      chunks.pop_back();
+      vfs->used_bytes -= k_scratch_chunk_bytes;
+    }
+    return rc;
+  }
+
+  // The sort that must give up a chunk for this file, or null. Sorts share evenly, because a merge
+  // has a second, small file that it overwrites many times.
+  ScratchHandle* donor() const {
+    const auto largest = std::ranges::max_element(vfs->sorts, {}, &ScratchHandle::memory_end);
+    const sqlite3_int64 kept = is_sort() ? memory_end() + k_scratch_chunk_bytes : 0;
+    return largest != vfs->sorts.end() && (*largest)->memory_end() > kept ? *largest : nullptr;
+  }
+
   int grow_to(sqlite3_int64 end) try {
     while (disk_handle.empty() && memory_end() < end) {
-      if (vfs->free_bytes < k_scratch_chunk_bytes) {
-        sqlite3_vfs* const system = sqlite3_vfs_find(nullptr);
-        disk_handle.resize(static_cast<std::size_t>(system->szOsFile) / sizeof(std::max_align_t) +
-                           1);
-        return system->xOpen(system, nullptr, disk(), flags, nullptr);
+      const std::uint64_t needed_bytes = vfs->used_bytes + k_scratch_chunk_bytes;
+      if (ScratchHandle* const other = needed_bytes > vfs->budget_bytes ? donor() : nullptr) {
+        if (const int rc = other->move_last_chunk_to_disk(); rc != SQLITE_OK) {
+          return rc;
+        }
+      } else if (needed_bytes > (is_sort() ? 1 : 2) * vfs->budget_bytes) {
+        return open_disk();
       }
       chunks.emplace_back(k_scratch_chunk_bytes);
-      vfs->free_bytes -= k_scratch_chunk_bytes;
+      vfs->used_bytes += k_scratch_chunk_bytes;
     }
-    return disk_handle.empty() || disk()->pMethods != nullptr ? SQLITE_OK : SQLITE_CANTOPEN;
+    return memory_end() < end ? open_disk() : SQLITE_OK;
   } catch (const std::bad_alloc&) {
     return SQLITE_NOMEM;
   }
@@ -64,15 +100,16 @@ struct ScratchHandle : sqlite3_file {
     const auto rest = static_cast<int>(end - at);
     if constexpr (std::is_const_v<Byte>) {
       size = std::max(size, end);
-      return rest == 0 ? SQLITE_OK
-                       : disk()->pMethods->xWrite(disk(), bytes, rest, at - memory_end());
+      return rest == 0 ? SQLITE_OK : disk()->pMethods->xWrite(disk(), bytes, rest, at);
     } else {
-      return rest != 0    ? disk()->pMethods->xRead(disk(), bytes, rest, at - memory_end())
+      return rest != 0    ? disk()->pMethods->xRead(disk(), bytes, rest, at)
              : end > size ? SQLITE_IOERR_SHORT_READ
                           : SQLITE_OK;
     }
   }
 };
+
+namespace {
 
 constexpr sqlite3_io_methods scratch_methods() {
   sqlite3_io_methods methods{};
@@ -82,7 +119,8 @@ constexpr sqlite3_io_methods scratch_methods() {
     if (!handle.disk_handle.empty() && handle.disk()->pMethods != nullptr) {
       handle.disk()->pMethods->xClose(handle.disk());
     }
-    handle.vfs->free_bytes += static_cast<std::uint64_t>(handle.memory_end());
+    handle.vfs->used_bytes -= static_cast<std::uint64_t>(handle.memory_end());
+    std::erase(handle.vfs->sorts, &handle);
     handle.~ScratchHandle();
     return SQLITE_OK;
   };
@@ -111,12 +149,20 @@ constexpr sqlite3_io_methods scratch_methods() {
 SqliteScratch::SqliteScratch(std::uint64_t memory_bytes)
     : sqlite3_vfs(*sqlite3_vfs_find(nullptr)),
       name(fmt::format("varve-{}", fmt::ptr(this))),
-      free_bytes(memory_bytes) {
+      budget_bytes(memory_bytes) {
   zName = name.c_str();
   szOsFile = sizeof(ScratchHandle);
   xOpen = [](sqlite3_vfs* vfs, const char*, sqlite3_file* file, int flags, int* out_flags) {
     static constexpr sqlite3_io_methods k_methods = scratch_methods();
-    new (file) ScratchHandle{{&k_methods}, static_cast<SqliteScratch*>(vfs), flags};
+    auto* const handle =
+        new (file) ScratchHandle{{&k_methods}, static_cast<SqliteScratch*>(vfs), flags};
+    try {
+      if (handle->is_sort()) {
+        handle->vfs->sorts.push_back(handle);
+      }
+    } catch (const std::bad_alloc&) {
+      return SQLITE_NOMEM;  // SQLite closes a file that has methods
+    }
     if (out_flags != nullptr) {
       *out_flags = flags;
     }

@@ -5,13 +5,20 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "query/sqlite_api.hpp"
 
 namespace varve::query {
 
+struct ScratchHandle;
+
 // A VFS for one connection to a database in memory, which it outlives. Its files share a budget of
 // memory, and continue on disk where that ends.
+//
+// A sort reads and writes its file in order, so the disk costs it little. A set, as for DISTINCT or
+// IN, is a B-tree, which would write a page for most rows. A set therefore takes memory from the
+// sorts, and may use twice the budget.
 struct SqliteScratch : sqlite3_vfs {
   explicit SqliteScratch(std::uint64_t memory_bytes);
   SqliteScratch(const SqliteScratch&) = delete;
@@ -19,7 +26,9 @@ struct SqliteScratch : sqlite3_vfs {
   ~SqliteScratch() { sqlite3_vfs_unregister(this); }
 
   std::string name;  // for sqlite3_open_v2
-  std::uint64_t free_bytes;
+  const std::uint64_t budget_bytes;
+  std::uint64_t used_bytes = 0;
+  std::vector<ScratchHandle*> sorts;  // the open files of sorts
 };
 
 }  // namespace varve::query

@@ -12,6 +12,7 @@
 #include "base/words.hpp"
 #include "model/column_types.hpp"
 #include "query/module/time_comparison.hpp"
+#include "query/session/compared_texts.hpp"
 #include "query/session/sql_connection.hpp"
 #include "query/text_search.hpp"
 
@@ -80,86 +81,6 @@ const SqlToken* sole_text(const SqlTokens& tokens, std::size_t at) {
              : nullptr;
 }
 
-// The text constant at that place, also in the form that bind_parameters() gives it for DuckDB.
-// Moves `at` past it.
-std::optional<std::string> take_text_constant(const SqlTokens& tokens, std::size_t& at) {
-  std::size_t open = 0;
-  while (tokens[at].is({"("})) {
-    ++open;
-    ++at;
-  }
-  std::optional<std::string> text;
-  if (tokens[at].kind == SqlToken::Kind::text) {
-    text = tokens[at++].value;
-  } else if (tokens[at].is({"decode"}) && tokens[at + 2].is({"unhex"})) {
-    constexpr std::size_t k_tokens_before_digits = 4;  // decode(unhex(
-    if (const auto bytes = base::from_hex(tokens[at + k_tokens_before_digits].value)) {
-      text = base::as_text(*bytes);
-    }
-    at = tokens.closing(at + 1) + 1;
-  }
-  for (; open != 0 && tokens[at].is({")"}); --open) {
-    ++at;
-  }
-  return tokens[at].is({"|", "collate"}) ? std::nullopt : text;
-}
-
-// The text constants that a column is compared with.
-struct ComparedTexts {
-  std::vector<std::string> texts;
-  bool is_pattern = false;
-};
-
-bool is_equality_sign(const SqlToken& token) { return token.is({"=", "!", "is", "not", "in"}); }
-
-// `column = 'a'`, `column not like 'a%'`, `column in ('a', 'b')` and so on.
-ComparedTexts texts_after(const SqlTokens& tokens, std::size_t column) {
-  ComparedTexts compared;
-  std::size_t at = column + 1;
-  if (tokens[at].is({"<"}) && tokens[at + 1].is({">"})) {
-    at += 2;
-  }
-  for (; is_equality_sign(tokens[at]) || tokens[at].is({"like", "glob"}); ++at) {
-    compared.is_pattern = tokens[at].is({"like", "glob"});
-  }
-  const bool is_list = tokens.before(at).is({"in"}) && tokens[at].is({"("});
-  at += is_list ? 1U : 0U;
-  for (bool more = at != column + 1; more;) {
-    const auto text = take_text_constant(tokens, at);
-    if (text) {
-      compared.texts.push_back(*text);
-    }
-    more = text && is_list && tokens[at++].is({","});
-  }
-  return compared;
-}
-
-// Also recognizes `'a' = column` and `'a' in (column)`.
-ComparedTexts compared_texts(const SqlTokens& tokens, std::size_t column) {
-  std::size_t at = column - (tokens.before(column).is({"."}) && column >= 2 ? 2 : 0);
-  if (tokens.before(at).is({"|"})) {
-    return {};
-  }
-  ComparedTexts compared = texts_after(tokens, column);
-  if (tokens[column + 1].is({"|", "-", "[", "(", ".", "collate"})) {
-    return compared;  // the operand continues
-  }
-  at -= tokens.before(at).is({"("}) && tokens[column + 1].is({")"}) ? 1U : 0U;
-  const std::size_t operand = at;
-  while (is_equality_sign(tokens.before(at))) {
-    --at;
-  }
-  // A parameter's value is in parentheses.
-  const bool enclosed = tokens.before(at).is({")"}) && tokens.before(at, 3).is({"("});
-  const SqlToken& text = tokens.before(at, enclosed ? 2 : 1);
-  const SqlToken& outside = tokens.before(at, enclosed ? 4 : 2);
-  if (at != operand && text.kind == SqlToken::Kind::text &&
-      outside.is({"(", ",", "select", "where", "having", "on", "when", "and", "or", "not"})) {
-    compared.texts.push_back(text.value);
-  }
-  return compared;
-}
-
 std::string doubt_of_bytes(const std::string& name, const Schema& schema) {
   std::string as_text = fmt::format("cast({} as text), or with the row's JSON in line", name);
   if (schema.find(name + "_json") >= 0) {
@@ -180,10 +101,6 @@ std::string doubt_of_column(const std::string& name, const std::string& text, bo
   if (name == "kind" && text == "commit" && schema.find("did") >= 0) {
     return "no row has the kind 'commit'; write kind in ('create', 'update', 'delete', "
            "'create_resync')";
-  }
-  if (name == "did" && !is_pattern && text.contains('.') && !text.contains(':')) {
-    return fmt::format("'{}' looks like a handle, not a DID; see docs/guide/query.md#handles",
-                       text);
   }
   if (field.text_list && !is_pattern && !text.starts_with('[')) {
     return fmt::format("{0} is a list; write '{1}' in (select value from json_each({0}))", name,
@@ -206,32 +123,6 @@ std::string_view choices_of(const std::string& name, const std::vector<const Tab
     choices = column->filter->choices;
   }
   return choices;
-}
-
-// Whether the name ends a result column that lacks its AS, as in `select 'post' kind from`.
-bool is_bare_alias(const SqlTokens& tokens, std::size_t at) {
-  const SqlToken& previous = tokens.before(at);
-  return tokens[at + 1].is({",", ")", "from", "union"}) &&
-         (previous.kind != SqlToken::Kind::sign || previous.is({")"})) &&
-         !previous.is({"select", "distinct", "all", "by", "from", "join", "is", "not", "in"});
-}
-
-// The names that the statement gives to values of its own.
-std::set<std::string> aliases_in(const SqlTokens& tokens) {
-  std::set<std::string> aliases;
-  for (std::size_t at = 0; at < tokens.size(); ++at) {
-    if (tokens.before(at).is({"as"}) || is_bare_alias(tokens, at)) {
-      aliases.insert(tokens[at].value);
-    }
-    // with t(kind, n) as (...)
-    if (tokens[at].is({")"}) && tokens[at + 1].is({"as"}) &&
-        tokens[at + 2].is({"(", "not", "materialized"})) {
-      for (std::size_t back = 1; back <= at && !tokens.before(at, back).is({"("}); ++back) {
-        aliases.insert(tokens.before(at, back).value);
-      }
-    }
-  }
-  return aliases;
 }
 
 // Whether the statement may add a row with a text that it compares, as `union select 'total'` does.
@@ -368,7 +259,7 @@ std::vector<std::string> misleading_comparisons(std::string_view statement, SqlE
     }
     // DuckDB refuses the other mistakes itself.
     if (tokens[at].is_name() && !aliases.contains(tokens[at].value) &&
-        (engine == SqlEngine::sqlite || tokens[at].is({"kind", "did"}))) {
+        (engine == SqlEngine::sqlite || tokens[at].is({"kind"}))) {
       const ComparedTexts compared = compared_texts(tokens, at);
       for (const TableShape* table : tables) {
         for (const std::string& text : compared.texts) {

@@ -17,6 +17,7 @@
 #include "query/module/time_comparison.hpp"
 #include "query/row_counts.hpp"
 #include "query/session/distinct_count.hpp"
+#include "query/session/identifier_advice.hpp"
 #include "query/session/sql_advice.hpp"
 
 namespace varve::query {
@@ -366,6 +367,9 @@ Result<StatementTrace> SqlConnection::check(std::string_view statement) {
     warn(text);
   }
   for (const std::string& text : impossible_values(statement, SqlEngine::sqlite, used)) {
+    warn(text);
+  }
+  for (const std::string& text : mistaken_identifiers(statement, SqlEngine::sqlite, used)) {
     warn(text);
   }
   for (const std::string& text : traced.warnings) {

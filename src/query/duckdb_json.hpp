@@ -6,6 +6,7 @@
 #include <simdjson.h>
 
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 #include "base/json/json_parsed.hpp"
@@ -44,6 +45,23 @@ inline std::vector<PlanNode> plan_children(PlanNode node) {
     }
   }
   return children;
+}
+
+// Whether this may be the form in which DuckDB is given text that is not UTF-8.
+inline bool stands_for_bytes(std::string_view text) { return text.starts_with("{\"$bytes"); }
+
+// Whether a type is text without a collation.
+inline bool is_plain_text(PlanMember type) {
+  return plan_text(type["id"]) == "VARCHAR" && plan_text(type["type_info"]["collation"]).empty();
+}
+
+// nullopt for a collation, and for the form in which DuckDB is given text that is not UTF-8.
+inline std::optional<std::string> text_constant(PlanMember constant) {
+  const auto text = plan_value<std::string_view>(constant["value"]);
+  if (!text || !is_plain_text(constant["type"]) || stands_for_bytes(*text)) {
+    return std::nullopt;
+  }
+  return std::string(*text);
 }
 
 }  // namespace varve::query

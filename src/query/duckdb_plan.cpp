@@ -10,6 +10,9 @@
 #include <string>
 #include <utility>
 
+#include "base/bytes.hpp"
+#include "base/in_quotes.hpp"
+#include "base/text_coding.hpp"
 #include "query/duckdb_json.hpp"
 
 namespace varve::query {
@@ -41,16 +44,6 @@ struct Accepted {
     }
   }
 };
-
-// nullopt for a collation, and for the form in which DuckDB is given text that is not UTF-8.
-std::optional<std::string> text_constant(PlanMember constant) {
-  const auto text = plan_value<std::string_view>(constant["value"]);
-  if (!text || plan_text(constant["type"]["id"]) != "VARCHAR" || stands_for_bytes(*text) ||
-      !plan_text(constant["type"]["type_info"]["collation"]).empty()) {
-    return std::nullopt;
-  }
-  return std::string(*text);
-}
 
 // DuckDB has cast the constant to the column's type.
 Accepted compared(std::string_view comparison, PlanMember constant) {
@@ -216,7 +209,9 @@ std::optional<std::uint64_t> column_of(PlanMember expression, const PlanPath& pa
     if (plan_text(path[at]["type"]) == "LOGICAL_PROJECTION") {
       return column_of(path[at]["expressions"].at(*index), path, at);
     }
-    const char* const map = at == 0 ? "projection_ids" : "projection_map";
+    const char* const map = at == 0                                     ? "projection_ids"
+                            : !plan_text(path[at]["join_type"]).empty() ? "left_projection_map"
+                                                                        : "projection_map";
     if (!plan_list(path[at][map]).empty()) {
       index = plan_value<std::uint64_t>(path[at][map].at(*index));
     }
@@ -235,9 +230,31 @@ std::optional<std::uint32_t> limit_constant(PlanMember bound) {
 // columns of that side.
 bool keeps_each_row(PlanNode join, std::string_view table) {
   const std::vector<PlanNode> sides = plan_list(join["children"]);
-  return plan_text(join["type"]) == "LOGICAL_COMPARISON_JOIN" &&
-         plan_text(join["join_type"]) == "LEFT" && plan_list(join["left_projection_map"]).empty() &&
-         !sides.empty() && !find_scans(sides[0], table).empty();
+  const std::string_view type = plan_text(join["type"]);
+  const std::string_view kind = plan_text(join["join_type"]);
+  return (type == "LOGICAL_COMPARISON_JOIN" || type == "LOGICAL_DELIM_JOIN") &&
+         (kind == "LEFT" || kind == "SINGLE" || kind == "MARK") && !sides.empty() &&
+         !find_scans(sides[0], table).empty();
+}
+
+// The filters of a scan in SQL, if each compares a column with one text. Otherwise "".
+std::string filters_as_sql(PlanNode scan, const TableShape& shape) {
+  std::string sql;
+  for (const PlanNode filter : plan_list(scan["table_filters"]["filters"])) {
+    const auto place = plan_value<std::uint64_t>(filter["key"]).value_or(UINT64_MAX);
+    const auto column = plan_value<std::uint64_t>(scan["column_indexes"].at(place)["index"]);
+    const auto text = text_constant(filter["value"]["constant"]);
+    if (!text || !column || *column >= shape.schema->fields.size() ||
+        plan_text(filter["value"]["comparison_type"]) != "COMPARE_EQUAL" ||
+        !plan_value<bool>(scan["table_filters_by_projection"]).value_or(false)) {
+      return "";
+    }
+    sql += sql.empty() ? "" : " AND ";
+    sql += base::in_quotes(shape.columns[*column].name) + " = decode(unhex('";
+    base::append_hex(sql, base::as_bytes(*text));
+    sql += "'))";
+  }
+  return sql;
 }
 
 // Recognizes a limit, also after an order by the table's order, and the min() or max() of that.
@@ -251,18 +268,17 @@ std::optional<LeadingRows> leading_rows(const PlanPath& path, std::string_view t
     return shape.order && column_of(expression, path, at) == shape.order;
   };
   bool filtered = !plan_list(path[0]["table_filters"]["filters"]).empty();
+  std::string condition = filters_as_sql(path[0], shape);
   bool joined = false;
   for (; at < path.size(); ++at) {
     if (is("LOGICAL_FILTER")) {
       filtered = true;
+      condition.clear();
     } else if (keeps_each_row(path[at], table)) {
       joined = true;
     } else if (!is("LOGICAL_PROJECTION")) {
       break;
     }
-  }
-  if (filtered && joined) {
-    return std::nullopt;  // each attempt with more rows would read the other table again
   }
   LeadingRows leading;
   if (is("LOGICAL_AGGREGATE_AND_GROUP_BY")) {
@@ -302,7 +318,17 @@ std::optional<LeadingRows> leading_rows(const PlanPath& path, std::string_view t
   do {
     ++at;
   } while (is("LOGICAL_PROJECTION"));
-  return at == path.size() && leading.direction < 0 ? std::optional(leading) : std::nullopt;
+  if (leading.direction >= 0) {
+    return std::nullopt;
+  }
+  // With a join, each attempt of the statement would read the other table again.
+  if (at == path.size() && !joined) {
+    return leading;
+  }
+  if (condition.empty()) {
+    return std::nullopt;
+  }
+  return LeadingRows{.rows = leading.rows, .direction = -1, .condition = std::move(condition)};
 }
 
 void push_down(const TableColumn& column, const Accepted& accepted, Predicate& predicate) {
@@ -334,7 +360,6 @@ ScanUse use_of_scan(PlanNode scan, const TableShape& shape, const std::vector<Ac
   ScanUse use{plan_value<std::uint64_t>(scan["table_index"]).value_or(0)};
   for (std::size_t column = 0; column < accepted.size(); ++column) {
     push_down(shape.columns[column], accepted[column], use.predicate);
-    use.values.push_back(accepted[column].terms);
   }
   return use;
 }

@@ -8,7 +8,6 @@
 #pragma once
 
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -25,14 +24,14 @@ struct LeadingRows {
   // counts the rows which have passed them, up to `rows` and without the first `skipped`.
   std::string count_found = {};
   std::uint64_t skipped = 0;
+  // If the statement's result does not show them, the conditions themselves instead, in SQL.
+  std::string condition = {};
 };
 
 // One place where the plan reads a table.
 struct ScanUse {
   std::uint64_t id = 0;  // unique in the plan
   Predicate predicate = {};
-  // By column: the values that the scan's conditions name, if they allow no others.
-  std::vector<std::optional<std::set<std::string>>> values = {};
 };
 
 struct TableUse {
@@ -42,9 +41,6 @@ struct TableUse {
   bool in_recursion = false;  // a scan runs once per step of a recursive query
   std::optional<LeadingRows> leading = {};
 };
-
-// Whether this may be the form in which DuckDB is given text that is not UTF-8.
-inline bool stands_for_bytes(std::string_view text) { return text.starts_with("{\"$bytes"); }
 
 // `plan` is the output of json_serialize_plan. False if it reports an error or several statements.
 bool is_duckdb_plan(std::string_view plan);

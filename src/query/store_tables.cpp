@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 #include <functional>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -158,6 +159,33 @@ void push_values(const TableColumn& column, const std::vector<std::string>& valu
        : column.pushdown == Pushdown::thread ? k_thread_term
                                              : column.filter->name,
        std::identity());
+}
+
+Predicate either(const Predicate& a, const Predicate& b) {
+  const auto outer = [](const auto& one, const auto& other, auto is_beyond) {
+    return !other || (one && is_beyond(*other, *one)) ? other : one;
+  };
+  Predicate out;
+  out.seq_first = outer(a.seq_first, b.seq_first, std::less());
+  out.seq_last = outer(a.seq_last, b.seq_last, std::greater());
+  out.since_us = outer(a.since_us, b.since_us, std::less());
+  out.until_us = outer(a.until_us, b.until_us, std::greater());
+  std::map<std::string, std::array<std::set<std::string>, 2>> values;  // by name, of a and of b
+  for (const FilterTerm& term : a.terms) {
+    values[term.name][0].insert(term.value);
+  }
+  for (const FilterTerm& term : b.terms) {
+    values[term.name][1].insert(term.value);
+  }
+  for (auto& [name, sides] : values) {
+    if (!sides[0].empty() && !sides[1].empty()) {
+      sides[0].merge(sides[1]);
+      for (const std::string& value : sides[0]) {
+        out.terms.push_back({name, value});
+      }
+    }
+  }
+  return out;
 }
 
 bool takes_ranges(const TableColumn& column) {
@@ -337,6 +365,12 @@ bool StoreTables::is_lookup(const Predicate& predicate) {
           *predicate.seq_last - predicate.seq_first.value_or(0) < k_max_seqs) ||
          (std::ranges::any_of(predicate.terms, model::is_reference_column, &FilterTerm::name) &&
           finds_references());
+}
+
+bool StoreTables::is_quick_lookup(const Predicate& predicate) {
+  Predicate rest = predicate;
+  const auto is_thread = [](const FilterTerm& term) { return term.name == k_thread_term; };
+  return (std::erase_if(rest.terms, is_thread) != 0 && finds_references()) || is_lookup(rest);
 }
 
 double StoreTables::estimated_rows(TableKind kind, const Predicate& predicate) {

@@ -57,6 +57,9 @@ struct TableShape {
 void push_values(const TableColumn& column, const std::vector<std::string>& values,
                  Predicate& predicate);
 
+// A predicate that passes the rows of both, and perhaps more.
+Predicate either(const Predicate& a, const Predicate& b);
+
 // Whether the column's filter also takes ranges.
 bool takes_ranges(const TableColumn& column);
 // Adds the term that passes `first` to `last`, inclusive, or at least those. The column takes
@@ -160,6 +163,8 @@ class StoreTables {
   bool looks_up(const TableColumn& column);
   // Whether the predicate names accounts, records, threads, such references or a few seqs.
   bool is_lookup(const Predicate& predicate);
+  // As is_lookup(), except for a thread without an index, whose few rows take a scan to find.
+  bool is_quick_lookup(const Predicate& predicate);
   // About how many rows of the table pass the predicate. Reads nothing from a remote store.
   double estimated_rows(TableKind kind, const Predicate& predicate);
   // The stream must not outlive the tables, nor the request's mapper the stream.

@@ -20,6 +20,8 @@
 #include "query/duckdb_text.hpp"
 #include "query/named_tables.hpp"
 #include "query/session/duckdb_files.hpp"
+#include "query/session/duckdb_mentions.hpp"
+#include "query/session/identifier_advice.hpp"
 #include "query/session/sql_advice.hpp"
 
 namespace varve::query {
@@ -47,6 +49,15 @@ std::optional<std::uint64_t> indexed_rows(StoreView& view, const ScanRequest& re
   return info && info->detail.find("problems") == nullptr && info->detail.find("gaps") == nullptr
              ? info->records
              : std::nullopt;
+}
+
+bool has_one_version(const StoreSource& source) {
+  if (!source.snapshot) {
+    return false;
+  }
+  StatementSnapshot& shared = *source.snapshot;
+  const base::MutexLock lock(shared.mutex);
+  return shared.files != nullptr;
 }
 
 }  // namespace
@@ -160,7 +171,7 @@ Result<void> DuckdbSession::open(std::string_view statement, std::string_view ex
   static_cast<void>(database_->run("SET TimeZone = 'UTC'"));
   VARVE_TRY(configure());
   VARVE_TRY(check_names(statement));
-  VARVE_TRY(push_down(statement));
+  VARVE_TRY(push_down());
   return database_->run("SET lock_configuration = true");
 }
 
@@ -237,19 +248,17 @@ Result<void> DuckdbSession::add_tables(std::string_view statement, std::string_v
   return {};
 }
 
-// They hide the views, whose functions DuckDB cannot put into a serialized plan.
-Result<void> DuckdbSession::add_empty_tables(const std::vector<WithheldColumn>& added,
-                                             Naming naming) {
-  for (const Offered& table : offered_) {
-    std::string columns = "*";
-    for (const WithheldColumn& column : added) {
-      columns += column.table == table.name ? ", NULL::VARCHAR AS " + column.quoted(naming) : "";
-    }
-    VARVE_TRY(database_->run(fmt::format("CREATE TEMP TABLE {} AS SELECT {} FROM {} LIMIT 0",
-                                         base::in_quotes(table.name), columns,
-                                         call_of_table(table.name))));
+// It hides the view, whose function DuckDB cannot put into a serialized plan.
+Result<void> DuckdbSession::add_empty_table(const Offered& table,
+                                            const std::vector<WithheldColumn>& added,
+                                            Naming naming) {
+  std::string columns = "*";
+  for (const WithheldColumn& column : added) {
+    columns += column.table == table.name ? ", NULL::VARCHAR AS " + column.quoted(naming) : "";
   }
-  return {};
+  return database_->run(fmt::format("CREATE TEMP TABLE {} AS SELECT {} FROM {} LIMIT 0",
+                                    base::in_quotes(table.name), columns,
+                                    call_of_table(table.name)));
 }
 
 Result<void> DuckdbSession::check_names(std::string_view statement) {
@@ -263,7 +272,9 @@ Result<void> DuckdbSession::check_names(std::string_view statement) {
   const auto plan_of = [&](std::string_view text, Naming naming) -> Result<std::string> {
     if (defined != naming) {
       VARVE_TRY(database_->run_all(std::exchange(defined, naming) ? "ROLLBACK; BEGIN" : "BEGIN"));
-      VARVE_TRY(add_empty_tables(withheld_, naming));
+      for (const Offered& table : offered_) {
+        VARVE_TRY(add_empty_table(table, withheld_, naming));
+      }
     }
     return single_text(fmt::format("SELECT json_serialize_plan({}, optimize := false)",
                                    base::in_quotes(text, '\'')));
@@ -279,36 +290,88 @@ Result<void> DuckdbSession::check_names(std::string_view statement) {
   return database_->run("ROLLBACK");
 }
 
-Result<std::string> DuckdbSession::plan_over_empty_tables(std::string_view statement) {
-  VARVE_TRY(add_empty_tables({}, Naming::as_run));
+Result<std::string> DuckdbSession::optimized_plan(std::string_view statement) {
+  return single_text(fmt::format("SELECT json_serialize_plan({}, optimize := true)",
+                                 base::in_quotes(statement, '\'')));
+}
+
+Result<void> DuckdbSession::plan_over_empty_tables() {
+  for (const Offered& table : offered_) {
+    VARVE_TRY(add_empty_table(table));
+  }
   VARVE_ASSIGN(const std::string others, single_text(k_optimizers_to_disable));
-  std::string plan;
   // DuckDB 2.0 fails to serialize some recursive queries once it has removed unused columns.
   for (const std::string& disabled : {others, others + ",unused_columns"}) {
     VARVE_TRY(database_->run("SET disabled_optimizers = " + base::in_quotes(disabled, '\'')));
-    VARVE_ASSIGN(plan, single_text(fmt::format("SELECT json_serialize_plan({}, optimize := true)",
-                                               base::in_quotes(statement, '\''))));
-    if (is_duckdb_plan(plan)) {
+    VARVE_ASSIGN(plan_, optimized_plan(statement_));
+    if (is_duckdb_plan(plan_)) {
       break;
     }
   }
-  return plan;
+  return {};
 }
 
-Result<void> DuckdbSession::push_down(std::string_view statement) {
+Result<void> DuckdbSession::separate_mentions() {
+  // Mentions that are read apart must be of the same version of the store.
+  if (!has_one_version(source_)) {
+    return {};
+  }
+  std::set<std::string> repeated;
+  for (const Offered& table : offered_) {
+    const auto use = use_in_plan(plan_, table.name, table.shape());
+    if (use && use->scans.size() > 1) {
+      repeated.insert(table.name);
+    }
+  }
+  if (repeated.empty()) {
+    return {};
+  }
+  VARVE_ASSIGN(const std::string tree, single_text(fmt::format("SELECT json_serialize_sql({})",
+                                                               base::in_quotes(statement_, '\''))));
+  RenamedStatement renamed = rename_mentions(statement_, tree, repeated);
+  for (const TableMention& mention : renamed.mentions) {
+    const Offered& table = *std::ranges::find(offered_, mention.table, &Offered::name);
+    VARVE_TRY(add_table({mention.name, table.tables, table.kind}));
+    VARVE_TRY(add_empty_table(offered_.back()));
+  }
+  VARVE_ASSIGN(std::string plan, optimized_plan(renamed.text));
+  if (plan_without_names(plan) == plan_without_names(plan_)) {
+    plan_ = std::move(plan);
+    runnable_ = std::move(renamed.text);
+  }
+  return {};
+}
+
+Result<void> DuckdbSession::push_down() {
+  runnable_ = statement_;
+  // As a shared subquery, the outer side of a correlated one could not be narrowed. A DuckDB
+  // without this setting plans it as a join anyway.
+  const bool has_setting = database_->run("SET delim_join_as_cte = false").has_value();
   VARVE_TRY(database_->run("BEGIN"));
-  plan_ = plan_over_empty_tables(statement).value_or("");
-  planned_ = is_duckdb_plan(plan_);
-  if (!planned_) {  // the statement reads everything, or fails with its own error
+  planned_ = plan_over_empty_tables() && is_duckdb_plan(plan_);
+  if (planned_) {
+    VARVE_TRY(separate_mentions());
+  } else {  // the statement reads everything, or fails with its own error
     VARVE_TRY(database_->run("ROLLBACK"));
-    return database_->run("RESET disabled_optimizers");
   }
   VARVE_TRY(database_->run("RESET disabled_optimizers"));
+  if (has_setting) {
+    VARVE_TRY(database_->run("RESET delim_join_as_cte"));
+  }
+  if (!planned_) {
+    return {};
+  }
   for (Offered& table : offered_) {
     VARVE_TRY(database_->run("DROP TABLE temp.main." + base::in_quotes(table.name)));
-    table.use = use_in_plan(plan_, table.name, table.tables->shape(table.kind));
+    table.use = use_in_plan(plan_, table.name, table.shape());
   }
-  return count_from_indexes(offered_.front());
+  VARVE_TRY(count_from_indexes(offered_.front()));
+  conditions_ = key_conditions(plan_);
+  // A URI or a DID selects fewer rows than a reference, and its column comes first.
+  std::ranges::stable_sort(conditions_, {}, [](const KeyCondition& condition) {
+    return std::pair(condition.by_column.size(), condition.by_column.begin()->first);
+  });
+  return narrow_by_keys(KeySources::constants);
 }
 
 // If the statement uses no column of the log, only the number of its rows matters.
@@ -330,33 +393,41 @@ Result<void> DuckdbSession::count_from_indexes(Offered& log) {
 
 Result<std::vector<PlannedScan>> DuckdbSession::scans() {
   std::vector<PlannedScan> scans;
-  for (const Offered& table : offered_) {
-    if (!table.use || table.counted) {
-      continue;
-    }
-    PlannedScan& scan = scans.emplace_back();
-    scan.table = table.kind;
-    scan.predicate = table.use->predicate;
-    for (std::size_t i = 0; i < table.use->columns.size(); ++i) {
-      if (table.use->columns[i]) {
-        scan.columns.push_back(table.tables->shape(table.kind).columns[i].name);
+  for (const SharedScan& shared : shared_scans()) {
+    const Offered& table = *shared.mentions.front();
+    for (const Predicate& predicate : table.lookups.value_or(std::vector{shared.use.predicate})) {
+      PlannedScan& scan = scans.emplace_back();
+      scan.table = table.kind;
+      scan.predicate = predicate;
+      for (std::size_t i = 0; i < shared.use.columns.size(); ++i) {
+        if (shared.use.columns[i]) {
+          scan.columns.push_back(table.shape().columns[i].name);
+        }
       }
+      const TableRequest request{
+          .columns = shared.use.columns, .predicate = predicate, .terms_checked = true};
+      VARVE_ASSIGN(scan.plan, table.tables->plan(table.kind, request));
     }
-    const TableRequest request{
-        .columns = table.use->columns, .predicate = scan.predicate, .terms_checked = true};
-    VARVE_ASSIGN(scan.plan, table.tables->plan(table.kind, request));
   }
   return scans;
 }
 
 std::vector<std::string> DuckdbSession::doubts() const {
-  std::vector<std::string> doubts = misleading_comparisons(
-      statement_, SqlEngine::duckdb, {&offered_.front().tables->shape(TableKind::log)});
   std::vector<const TableShape*> used;
   for (const Offered& table : offered_) {
     if (table.use) {
-      used.push_back(&table.tables->shape(table.kind));
+      used.push_back(&table.shape());
     }
+  }
+  std::vector<std::string> doubts =
+      misleading_comparisons(statement_, SqlEngine::duckdb, {&offered_.front().shape()});
+  std::vector<const TableShape*> offered;
+  for (const Offered& table : offered_) {
+    offered.push_back(&table.shape());
+  }
+  // A statement that reads a file has no plan, which would show the tables that it uses.
+  for (std::string& text : mistaken_identifiers(statement_, SqlEngine::duckdb, offered)) {
+    doubts.push_back(std::move(text));
   }
   for (std::string& text : impossible_values(statement_, SqlEngine::duckdb, used)) {
     doubts.push_back(std::move(text));

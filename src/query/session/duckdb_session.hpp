@@ -6,8 +6,9 @@
 //    Names that miss a column on request are found (name_binding.hpp).
 // 3. The statement is planned over empty tables that hide those views (duckdb_plan.hpp), and the
 //    functions get its conditions. The transaction stays open, so that now() keeps its value.
+//    A table that is named several times is offered once for each mention (duckdb_mentions.hpp).
 // 4. The settings are locked.
-// 5. Limits and joins narrow the scans further (duckdb_scans.cpp).
+// 5. Limits (duckdb_scans.cpp) and keys (duckdb_lookups.cpp) narrow the scans further.
 #pragma once
 
 #include <atomic>
@@ -22,7 +23,7 @@
 
 #include "encoders/parquet/duckdb_database.hpp"
 #include "query/duckdb_plan.hpp"
-#include "query/session/duckdb_joins.hpp"
+#include "query/session/duckdb_keys.hpp"
 #include "query/session/sql_connection.hpp"
 
 namespace varve::query {
@@ -35,7 +36,10 @@ class DuckdbSession {
 
   Result<void> prepare(std::string_view statement);
   // Step 5, which reads the store.
-  Result<void> reduce_scans(std::string_view statement);
+  Result<void> reduce_scans();
+  // What to run in place of the prepared statement. It has the same result, except for the names of
+  // its columns.
+  const std::string& runnable() const { return runnable_; }
   output::DuckdbDatabase& database() { return *database_; }
   // What the statement will read of each table.
   Result<std::vector<PlannedScan>> scans();
@@ -55,6 +59,9 @@ class DuckdbSession {
     std::shared_ptr<StoreTables> tables;
     TableKind kind = TableKind::log;
     std::optional<TableUse> use = {};
+    // If set, the table is the union of these lookups, which may be none, and use->predicate is
+    // idle.
+    std::optional<std::vector<Predicate>> lookups = {};
     bool counted = false;  // from the indexes
     bool reverse = false;
     std::uint64_t enough_rows = 0;                                 // as in DuckdbTable
@@ -62,15 +69,18 @@ class DuckdbSession {
     bool copied = false;                                           // into a temporary table
     bool has_too_many_rows = false;                                // to take a join's keys from
 
+    const TableShape& shape() const { return tables->shape(kind); }
     // As far as the plan shows. The statement uses the table.
     bool has_few_rows() const;
   };
 
-  struct KeySource {
-    Offered* table = nullptr;
-    const ScanUse* scan = nullptr;
-    std::string column;
+  // Mentions of one table that one scan serves.
+  struct SharedScan {
+    std::vector<Offered*> mentions;
+    TableUse use;  // of them all
   };
+
+  enum class KeySources : std::uint8_t { constants, tables };
 
   static std::string call_of_table(const std::string& name);
   // The values of a query's one text column, without nulls.
@@ -82,41 +92,60 @@ class DuckdbSession {
   Result<void> open(std::string_view statement, std::string_view extra_columns);
   Result<void> configure();
   Result<void> add_tables(std::string_view statement, std::string_view extra_columns);
-  Result<void> add_empty_tables(const std::vector<WithheldColumn>& added, Naming naming);
+  Result<void> add_empty_table(const Offered& table, const std::vector<WithheldColumn>& added = {},
+                               Naming naming = Naming::as_run);
   Result<void> check_names(std::string_view statement);
-  Result<std::string> plan_over_empty_tables(std::string_view statement);
-  Result<void> push_down(std::string_view statement);
+  Result<std::string> optimized_plan(std::string_view statement);
+  Result<void> plan_over_empty_tables();
+  // Replaces runnable_ and plan_ if the statement names a table of an archive more than once.
+  Result<void> separate_mentions();
+  Result<void> push_down();
   Result<void> count_from_indexes(Offered& log);
 
+  // duckdb_scans.cpp
+  std::vector<Offered*> scanned_tables();
   // A query for the rows of the table's function. Columns that the statement does not use are null.
   static std::string used_rows(const Offered& table);
-  // `clauses` may order and limit the rows.
+  // The clause that orders the rows as the table's scan does.
+  static std::string order_by_seq(const Offered& table);
+  // `clauses` may order and limit the rows of a table without `lookups`.
   Result<void> copy_table(Offered& table, const std::string& clauses = "");
-  Result<void> copy_few_rows(Offered& table);
-  Result<void> drop_copy(Offered& table);
-  Result<void> end_early(Offered& table, std::string_view statement);
-  Result<void> copy_leading_rows(Offered& table, std::string_view statement);
+  Result<void> copy_lookups(Offered& table);
+  Result<void> end_early(Offered& table);
+  Result<void> copy_leading_rows(Offered& table);
   Result<std::uint64_t> single_count(const std::string& query);
-  std::optional<KeySource> find_key_source(ScanColumn target, const std::vector<JoinKey>& joins);
-  // False if the keys cannot be a filter.
-  Result<bool> add_keys(const KeySource& from, std::set<std::string>& keys);
-  // The values of a column that can matter to any scan of its table; nullopt if they may be many.
-  Result<std::optional<std::set<std::string>>> joined_values(const TableUse& use,
-                                                             std::size_t column,
-                                                             const std::vector<JoinKey>& joins);
-  // True if the table has got a filter, which happens at most once.
-  Result<bool> narrow_by_joins(Offered& table, const std::vector<JoinKey>& joins);
+  // The scans that remain for the tables without a copy.
+  std::vector<SharedScan> shared_scans();
 
+  // duckdb_lookups.cpp
+  Result<void> narrow_by_keys(KeySources allowed);
+  Result<void> narrow_table(Offered& table, KeySources allowed);
+  // Lookups that together find every row that matters to the scan; nullopt if there are none such.
+  Result<std::optional<std::vector<Predicate>>> lookups_of_scan(Offered& table, const ScanUse& scan,
+                                                                KeySources allowed);
+  Result<std::optional<std::vector<Predicate>>> lookups_of_condition(Offered& table,
+                                                                     const ScanUse& scan,
+                                                                     const KeyCondition& condition);
+  // The table of that column; null unless it has few rows.
+  Offered* find_key_source(ScanColumn source);
+  Result<void> copy_few_rows(Offered& table);
+  // Reads the column's table. False if the keys cannot be a filter.
+  Result<bool> add_keys(ScanColumn source, std::set<std::string>& keys);
+
+  // More accounts than this occur in most blocks.
+  static constexpr std::uint64_t k_max_join_keys = 256;
   static constexpr std::size_t k_max_held_findings = 100'000;
 
   const StoreSource& source_;
   FindingSink& findings_;
   std::string statement_;
+  std::string runnable_;
   std::string table_names_;
   std::list<Offered> offered_;  // the table functions refer to its elements
   std::vector<WithheldColumn> withheld_;
   std::string binding_warning_;
   std::string plan_;
+  std::vector<KeyCondition> conditions_;  // of plan_
   bool planned_ = false;
   std::atomic<bool> scan_ended_ = false;  // a scan has reached the end of its table
   std::mutex mutex_;

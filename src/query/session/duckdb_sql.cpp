@@ -168,10 +168,12 @@ Result<ResultColumns> result_columns(output::DuckdbDatabase& database, std::stri
 }
 
 Result<void> push_result(DuckdbSession& session, std::string_view statement, SqlSink& sink) {
-  VARVE_TRY(session.reduce_scans(statement));
+  VARVE_TRY(session.reduce_scans());
   output::DuckdbDatabase& database = session.database();
   auto columns = result_columns(database, "FROM query(" + base::in_quotes(statement, '\'') + ")");
-  if (!columns && columns.error().message.contains("PIVOT statements")) {
+  if (columns) {
+    columns->from = "FROM query(" + base::in_quotes(session.runnable(), '\'') + ")";
+  } else if (columns.error().message.contains("PIVOT statements")) {
     // Its columns depend on the rows, and DuckDB makes several statements of it.
     VARVE_TRY(database.run_all("CREATE TEMP TABLE varve_pivot AS " + std::string(statement)));
     columns = result_columns(database, "FROM varve_pivot");

@@ -49,7 +49,7 @@ Result<Verdict> run_duckdb_sql(const StoreSource& source, std::string_view state
 // is pushed down, and the format's plan. Nothing is scanned; a scan inside a loop over the rows of
 // another is only named by SQLite's own plan.
 Result<Json> plan_sql(StoreTables& tables, std::string_view statement);
-// The same for run_duckdb_sql. All scans of one table read the same rows and have one entry.
+// The same for run_duckdb_sql. Mentions of a table that share a scan have one entry.
 Result<Json> plan_duckdb_sql(const StoreSource& source, std::string_view statement);
 
 struct PlannedScan;

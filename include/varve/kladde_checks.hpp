@@ -17,11 +17,12 @@
 #include <utility>
 
 #include "varve/cxx23.hpp"
+#include "varve/kladde_declare.hpp"
 
 // Compilers hide warnings in system headers, which installed headers usually are. The line marker
 // makes the rest of this file an ordinary header, and the pragma allows that under -Wpedantic.
 #pragma GCC system_header
-# 25 __FILE__
+# 26 __FILE__
 
 // Turns off the warnings about one type, comparator or equality. Write it outside any namespace:
 //
@@ -55,16 +56,6 @@
 // NOLINTNEXTLINE(readability-identifier-naming): it must have the macro's name
 inline constexpr auto VARVE_KLADDE_LATER_CASES = [] { return [](auto...) {}; };
 #define VARVE_KLADDE_LATER_CASES() VARVE_KLADDE_CASES
-#define VARVE_KLADDE_PARENTHESES ()
-#define VARVE_SCAN_256(...) \
-  VARVE_SCAN_64(VARVE_SCAN_64(VARVE_SCAN_64(VARVE_SCAN_64(__VA_ARGS__))))
-#define VARVE_SCAN_64(...) \
-  VARVE_SCAN_16(VARVE_SCAN_16(VARVE_SCAN_16(VARVE_SCAN_16(__VA_ARGS__))))
-#define VARVE_SCAN_16(...) \
-  VARVE_SCAN_4(VARVE_SCAN_4(VARVE_SCAN_4(VARVE_SCAN_4(__VA_ARGS__))))
-#define VARVE_SCAN_4(...) \
-  VARVE_SCAN_1(VARVE_SCAN_1(VARVE_SCAN_1(VARVE_SCAN_1(__VA_ARGS__))))
-#define VARVE_SCAN_1(...) __VA_ARGS__
 // clang-format on
 
 namespace varve::kladde::detail {
@@ -98,17 +89,32 @@ inline constexpr bool takes_initialisers<T, std::index_sequence<I...>> =
     requires { T{(void(I), AnyMember<T>{})...}; };
 
 template <class T>
-inline constexpr std::size_t listed_count =
-    std::tuple_size_v<decltype(std::declval<const T&>().kladde_fields())>;
+inline constexpr std::size_t listed_count = std::tuple_size_v<FieldsOf<const T>>;
 
-// Whether T is an aggregate with at least N members, including those of its bases.
-template <class T, std::size_t N>
-concept HasMembers = std::is_aggregate_v<T> && takes_initialisers<T, std::make_index_sequence<N>>;
+// Brace elision gives each element of a C array an initialiser of its own.
+template <class... F>
+constexpr std::size_t count_initialisers(const std::tuple<F&...>*) {
+  return ((std::is_array_v<F> ? sizeof(F) / sizeof(std::remove_all_extents_t<F>) : 1) + ... + 0);
+}
+template <class T>
+inline constexpr std::size_t listed_initialisers =
+    detail::count_initialisers(std::add_pointer_t<FieldsOf<const T>>());
+// More elements of C arrays than this would take too long to count.
+inline constexpr std::size_t k_max_counted_elements = 1024;
+template <class T>
+concept IsCountable =
+    std::is_aggregate_v<T> && listed_initialisers<T> <= listed_count<T> + k_max_counted_elements;
+
+// Whether T is an aggregate with at least `More` members beyond the listed number, including those
+// of its bases.
+template <class T, std::size_t More>
+concept HasMembers = IsCountable<T> &&
+                     takes_initialisers<T, std::make_index_sequence<listed_initialisers<T> + More>>;
 
 // The cheap conditions come first, because the members of other structs may be incomplete types.
 template <class T>
 concept InheritsMembers = std::is_aggregate_v<T> && !std::is_standard_layout_v<T> &&
-                          requires { T{AnyBase<T>{}}; } && HasMembers<T, listed_count<T>>;
+                          requires { T{AnyBase<T>{}}; } && (!IsCountable<T> || HasMembers<T, 0>);
 
 // `bind` has the structured binding of VARVE_KLADDE_CHECKED_STRUCT. That cannot take members from
 // two classes, so those are counted instead. Compilers instantiate this function at the end of the
@@ -116,7 +122,7 @@ concept InheritsMembers = std::is_aggregate_v<T> && !std::is_standard_layout_v<T
 template <class T, class Bind>
 void bind_members([[maybe_unused]] const T& value, [[maybe_unused]] Bind bind) {
   if constexpr (InheritsMembers<T>) {
-    static_assert(!HasMembers<T, listed_count<T> + 1>,
+    static_assert(!HasMembers<T, 1>,
                   "every member must be listed, including those that the struct inherits");
   } else {
     bind(value);
@@ -139,10 +145,8 @@ inline constexpr bool is_template<Template<A...>> = true;
 // Only the members of an aggregate can be counted without an error. Otherwise the size must show
 // it.
 template <class T>
-concept OmitsMember =
-    HasMembers<T, listed_count<T> + 1> ||
-    (!std::is_aggregate_v<T> && is_template<T> &&
-     outgrows<T>(std::add_pointer_t<decltype(std::declval<const T&>().kladde_fields())>()));
+concept OmitsMember = HasMembers<T, 1> || (!std::is_aggregate_v<T> && is_template<T> &&
+                                           outgrows<T>(std::add_pointer_t<FieldsOf<const T>>()));
 
 // The class that declares a member function; of an overloaded one, the overload that is not const.
 template <class Owner, class Returned>
@@ -209,6 +213,12 @@ template <class T>
 void unlisted_member() {}
 template <class T>
 [[deprecated(
+    "a kladde document loses a member of this struct that VARVE_KLADDE_DECLARE does not list. List "
+    "it, and open existing files with open_evolving; or accept the loss with "
+    "VARVE_KLADDE_ALLOW(type)")]]
+void undeclared_member() {}
+template <class T>
+[[deprecated(
     "a kladde document stores only the elements of this container, and loses its other members. "
     "Write a struct that has a standard container as a member; or accept the loss with "
     "VARVE_KLADDE_ALLOW(type)")]]
@@ -232,6 +242,10 @@ template <class T>
 void check_struct() {
   if constexpr (is_allowed<T>) {
     return;
+  } else if constexpr (DeclaredOutside<T>) {
+    if constexpr (OmitsMember<T>) {
+      undeclared_member<T>();
+    }
   } else if constexpr (requires { requires AddsData<T, decltype(owner_of(&T::kladde_fields))>; }) {
     undeclared_derived_struct<T>();
   } else if constexpr (requires {

@@ -4,34 +4,15 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
-#include <bit>
-#include <chrono>
-#include <concepts>
-#include <cstddef>
-#include <cstdint>
-#include <cstring>
-#include <deque>
-#include <map>
 #include <optional>
-#include <set>
-#include <span>
-#include <string>
-#include <string_view>
 #include <tuple>
-#include <type_traits>
-#include <unordered_map>
-#include <unordered_set>
-#include <utility>
 #include <variant>
-#include <vector>
 
-#include "varve/cxx23.hpp"
-#include "varve/kladde.hpp"
 #include "varve/kladde_changes.hpp"
 #include "varve/kladde_checks.hpp"
-#include "varve/kladde_types.hpp"
-#include "varve/result.hpp"
+#include "varve/kladde_codec_keyed.hpp"
+#include "varve/kladde_declare.hpp"
+#include "varve/kladde_encoding.hpp"
 
 // Makes a struct storable. Write it inside the struct, after the fields that it lists:
 //
@@ -81,190 +62,7 @@
                       std::array{__VA_ARGS__});                                \
   }
 
-namespace varve::kladde {
-
-// A vector whose elements are stored without padding and with integers as varints. A change of an
-// element's size moves those after it, and the first access to an element reads those before it.
-template <class T>
-struct PackedVector : std::vector<T> {
-  using std::vector<T>::vector;
-};
-
-// A packed vector that is stored in place up to 128 bytes, and again below 64. Its size varies, so
-// it may be part of the root, a PackedVector or a SmallVector, but not of a std::vector or a map.
-template <class T>
-struct SmallVector : std::vector<T> {
-  using std::vector<T>::vector;
-};
-
-// A byte string: a value, or the key of a map. std::vector<std::uint8_t> is stored alike.
-using Bytes = std::vector<std::byte>;
-
-// A string that is stored as a SmallVector is.
-struct SmallString : std::string {
-  using std::string::string;
-  SmallString() = default;
-  SmallString(std::string text) : std::string(std::move(text)) {}
-};
-
-}  // namespace varve::kladde
-
 namespace varve::kladde::detail {
-
-static_assert(std::endian::native == std::endian::little);
-
-// The allocations of an open document.
-class Heap;
-
-// Where a value is encoded to: the end of `bytes`. What it owns is allocated in `heap`.
-struct Output {
-  Heap& heap;
-  std::vector<std::byte>& bytes;
-  bool packed;
-};
-
-// Where a value is decoded from. The bytes were validated when the document was opened.
-struct Input {
-  const Heap* heap;
-  const std::byte* at;
-  bool packed;
-  unsigned depth;  // the number of containers around the value
-};
-
-// Containers nested deeper than this are reached through references, not read in one piece.
-inline constexpr unsigned k_max_decoded_depth = 256;
-
-// How a container stores its elements.
-enum class Layout : std::uint8_t { slotted, packed, small };
-
-// An unsigned number: `width` bytes, or a varint in a packed place.
-void put_number(Output& out, std::uint64_t value, std::size_t width);
-std::uint64_t take_number(Input& in, std::size_t width);
-// A container with these encoded elements.
-VARVE_NODISCARD Result<void> put_content(Output& out, Layout layout,
-                                         std::span<const std::byte> content);
-std::span<const std::byte> take_content(Input& in, Layout layout);
-// As put_content(); fails if the text is not UTF-8.
-VARVE_NODISCARD Result<void> put_utf8(Output& out, Layout layout, std::string_view text);
-std::unexpected<Error> unlisted_enumerator(std::string_view enum_name, const std::string& number);
-// Whether equal maps must have equal encodings, whatever their order of iteration.
-bool sorts_maps(const Heap& heap);
-
-// Contains the compiler's spelling of T, with its namespaces.
-template <class T>
-const char* spelling_of() {
-  return __PRETTY_FUNCTION__;
-}
-
-// Collects the descriptor table of a type, which may contain itself.
-struct Descriptors {
-  TypeTable table;
-  std::map<const void*, std::uint32_t> known;
-  // Of the alternatives of each std::variant, by its index.
-  std::map<std::uint32_t, std::vector<const char*>> spellings;
-
-  // The key of a type in `known`.
-  template <class T>
-  static const void* tag_of() {
-    static char tag = 0;
-    return &tag;
-  }
-  template <class T>
-  std::uint32_t index_of();
-  std::uint32_t add(Type type);
-  // The table as a file stores it.
-  TypeTable finish() &&;
-  Type container_of(std::uint32_t element, Layout layout);
-  // `names` are separated by commas.
-  static Type struct_of(std::string_view name, std::string_view names,
-                        std::span<const std::uint32_t> types);
-  // A struct with the fields "0", "1" and so on.
-  static Type tuple_of(std::string_view name, std::span<const std::uint32_t> types);
-  // A struct with one field that is named after the unit, `numerator` / `denominator` seconds.
-  static Type time_of(bool is_point, std::intmax_t numerator, std::intmax_t denominator,
-                      std::uint32_t count);
-  static Type enum_of(std::string_view name, std::size_t width, std::string_view names,
-                      std::span<const std::uint64_t> values);
-  // A struct with the field "0", for a variant that is no struct. Without a `kind`, it is named
-  // after the primitive, struct or enum at `type`. Otherwise its name includes those of the `held`
-  // types, as in "Vec<Credit>", so that the fingerprint tells it from a "Vec<Debit>".
-  Type alternative_of(std::string_view kind, std::span<const std::string_view> held,
-                      std::uint32_t type) const;
-  // An enum with one variant per struct, numbered from 0.
-  static Type union_of(std::string_view name, std::size_t width, std::span<const Type> structs);
-};
-
-// A specialisation has:
-//   fixed                    whether the type has a fixed encoding
-//   size                     the bytes of that encoding
-//   describe(Descriptors&)   the type's descriptor
-//   encode(out, value)
-//   decode(in, value)        false if the value nests too deeply
-template <class T>
-struct Codec {
-  // These keep the compiler from adding other errors to the one below.
-  static constexpr bool fixed = true;
-  static constexpr std::size_t size = 1;
-  static Result<void> encode(Output&, const T&) { return {}; }
-  static bool decode(Input&, T&) { return true; }
-  static Type describe(Descriptors&) {
-    static_assert(sizeof(T) == 0,
-                  "a kladde document cannot store this type: declare a struct with "
-                  "VARVE_KLADDE_CHECKED_STRUCT or an enum with VARVE_KLADDE_ENUM, or use a type "
-                  "that varve/kladde_document.hpp lists");
-    return {};
-  }
-};
-
-template <class T>
-std::uint32_t Descriptors::index_of() {
-  const auto index = static_cast<std::uint32_t>(table.size());
-  if (const auto [entry, fresh] = known.try_emplace(tag_of<T>(), index); !fresh) {
-    return entry->second;
-  }
-  table.emplace_back();
-  Type type = Codec<T>::describe(*this);
-  table[index] = std::move(type);
-  return index;
-}
-
-template <class T, template <class...> class Template>
-inline constexpr bool is_instance = false;
-template <template <class...> class Template, class... A>
-inline constexpr bool is_instance<Template<A...>, Template> = true;
-
-template <class T>
-concept Scalar = (std::is_arithmetic_v<T> && sizeof(T) <= 8 && !std::is_same_v<T, char>) ||
-                 std::is_same_v<T, std::byte>;
-template <class T>
-concept ByteString = std::same_as<T, Bytes> || std::same_as<T, std::vector<std::uint8_t>>;
-template <class T>
-concept Enum = std::is_enum_v<T> && requires(T value) { kladde_enumerators(value); };
-template <class T>
-concept Struct = requires { T::kladde_field_names; };
-template <class T>
-concept Text = std::same_as<T, std::string> || std::same_as<T, SmallString>;
-template <class T>
-concept Vector = std::derived_from<T, std::vector<typename T::value_type>> ||
-                 std::same_as<T, std::deque<typename T::value_type>>;
-template <class T>
-concept Map = requires { typename T::mapped_type; };
-template <class T>
-concept Set = is_instance<T, std::set> || is_instance<T, std::unordered_set>;
-// Other clocks count from an instant that may differ in the next run.
-template <class T>
-concept Time =
-    Scalar<typename T::rep> && (is_instance<T, std::chrono::duration> ||
-                                std::same_as<T, std::chrono::sys_time<typename T::duration>>);
-template <class T>
-inline constexpr bool is_integer_array = false;
-template <class T, std::size_t N>
-inline constexpr bool is_integer_array<std::array<T, N>> =
-    N > 0 && Scalar<T> && !std::is_floating_point_v<T>;
-template <class T>
-concept Key =
-    (Scalar<T> && std::is_integral_v<T>) || std::same_as<T, std::string> || ByteString<T> ||
-    is_integer_array<T> || Enum<T> || (Time<T> && std::is_integral_v<typename T::rep>);
 
 template <class T>
 inline constexpr Layout layout_of = Layout::slotted;
@@ -273,8 +71,21 @@ inline constexpr Layout layout_of<PackedVector<T>> = Layout::packed;
 template <class T>
 inline constexpr Layout layout_of<SmallVector<T>> = Layout::small;
 
+// The merge() of a type that owns no allocation.
+template <class T>
+struct LeafCodec {
+  using Merged = T;
+  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t,
+                                            const T& value) {
+    T passed{};
+    Codec<T>::decode(old, passed);
+    return Codec<T>::encode(out, value);
+  }
+};
+
+// A char is unsigned on every platform.
 template <Scalar T>
-struct Codec<T> {
+struct Codec<T> : LeafCodec<T> {
   static constexpr bool fixed = true;
   static constexpr std::size_t size = sizeof(T);
   static constexpr bool has_varint = std::is_integral_v<T> && size > 1;
@@ -285,28 +96,26 @@ struct Codec<T> {
     } else if constexpr (std::is_floating_point_v<T>) {
       type.primitive = size == 4 ? Primitive::f32 : Primitive::f64;
     } else {
-      type.primitive =
-          static_cast<Primitive>(std::countr_zero(size) + (std::is_signed_v<T> ? 4 : 0));
+      constexpr bool k_is_signed = std::is_signed_v<T> && !std::is_same_v<T, char>;
+      type.primitive = static_cast<Primitive>(std::countr_zero(size) + (k_is_signed ? 4 : 0));
     }
     return type;
   }
   VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
     if constexpr (has_varint) {
-      auto number = static_cast<std::uint64_t>(value);
-      if (std::is_signed_v<T> && out.packed) {
-        number = (number << 1) ^ (0 - (number >> 63));
+      if (out.packed) {
+        const auto number = static_cast<std::uint64_t>(value);
+        put_number(out, std::is_signed_v<T> ? (number << 1) ^ (0 - (number >> 63)) : number, size);
+        return {};
       }
-      put_number(out, number, size);
-    } else {
-      const auto bytes = std::as_bytes(std::span(&value, 1));
-      out.bytes.insert(out.bytes.end(), bytes.begin(), bytes.end());
     }
+    put_bytes(out, &value, size);
     return {};
   }
   static bool decode(Input& in, T& value) {
     if constexpr (has_varint) {
       if (in.packed) {
-        const std::uint64_t number = take_number(in, size);
+        const std::uint64_t number = take_varint(in);
         value = static_cast<T>(std::is_signed_v<T> ? (number >> 1) ^ (0 - (number & 1)) : number);
         return true;
       }
@@ -314,10 +123,17 @@ struct Codec<T> {
     std::memcpy(&value, std::exchange(in.at, in.at + size), size);
     return true;
   }
+  // Bits are compared, because -0.0 equals 0.0 and a NaN equals nothing.
+  static bool same(Former& old, const T& value) {
+    using Bits = std::array<std::byte, size>;
+    T stored{};
+    decode(old, stored);
+    return std::memcmp(std::bit_cast<Bits>(stored).data(), &value, size) == 0;
+  }
 };
 
 template <Enum T>
-struct Codec<T> {
+struct Codec<T> : LeafCodec<T> {
   static constexpr bool fixed = true;
   static constexpr std::size_t size = sizeof(T);
   static constexpr auto listed = kladde_enumerators(T{});
@@ -329,7 +145,7 @@ struct Codec<T> {
     return Descriptors::enum_of(std::get<0>(listed), size, std::get<1>(listed), numbers);
   }
   VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
-    if (std::ranges::count(std::get<2>(listed), value) == 0) {
+    if (std::ranges::count(std::get<2>(listed), value) == 0 && !is_lenient(out.heap)) {
       return unlisted_enumerator(std::get<0>(listed), std::to_string(+std::to_underlying(value)));
     }
     put_number(out, number_of(value), size);
@@ -339,10 +155,18 @@ struct Codec<T> {
     value = static_cast<T>(static_cast<std::underlying_type_t<T>>(take_number(in, size)));
     return true;
   }
+  static bool same(Former& old, const T& value) {
+    return take_number(old, size) == number_of(value);
+  }
 };
+
+inline std::string_view text_of(std::span<const std::byte> bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
 
 template <Text T>
 struct Codec<T> {
+  using Merged = T;
   static constexpr bool fixed = std::same_as<T, std::string>;
   static constexpr std::size_t size = sizeof(Id);
   static constexpr Layout layout = fixed ? Layout::packed : Layout::small;
@@ -355,18 +179,26 @@ struct Codec<T> {
     return put_utf8(out, layout, value);
   }
   static bool decode(Input& in, T& value) {
-    const auto bytes = take_content(in, layout);
-    value.assign(std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size()));
+    value.assign(text_of(take_content(in, layout)));
     return true;
+  }
+  static bool same(Former& old, const T& value) {
+    return same_content(old, layout, std::as_bytes(std::span(value)));
+  }
+  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t,
+                                            const T& value) {
+    return merge_utf8(out, old, layout, value);
   }
 };
 
 // Whether readers would take a vector of T for a map and skip its elements that are not live.
 template <class T>
 constexpr bool looks_like_slot() {
-  if constexpr (Struct<T>) {
+  if constexpr (Converted<T>) {
+    return looks_like_slot<StoredType<T>>();
+  } else if constexpr (Struct<T>) {
     std::string_view rest = "live,key,value";
-    for (const char c : std::string_view(T::kladde_field_names)) {
+    for (const char c : field_names_of<T>()) {
       if (c != ' ' && !rest.starts_with(c)) {
         return false;
       }
@@ -380,6 +212,7 @@ constexpr bool looks_like_slot() {
 
 template <Vector V>
 struct Codec<V> {
+  using Merged = V;
   using T = typename V::value_type;
   static constexpr Layout layout = layout_of<V>;
   static constexpr bool fixed = layout != Layout::small;
@@ -389,103 +222,102 @@ struct Codec<V> {
     static_assert(Codec<T>::size > 0, "a vector cannot count elements that have no bytes");
     static_assert(Codec<T>::fixed || layout != Layout::slotted,
                   "elements that contain small strings or small vectors need a PackedVector");
-    if constexpr (!is_instance<V, std::deque>) {
+    if constexpr (std::derived_from<V, std::vector<T>>) {
       check_derived_container<V, std::vector<T>>();
     }
     return all.container_of(all.index_of<T>(), layout);
   }
   VARVE_NODISCARD static Result<void> encode(Output& out, const V& value) {
-    if constexpr (ByteString<V>) {
-      return put_content(out, layout, std::as_bytes(std::span(value)));
+    if constexpr (is_raw()) {
+      return put_content(out, layout, raw_bytes(value));
+    } else {
+      std::vector<std::byte> content;
+      content.reserve(k_is_packed ? 0 : items(value).size() * Codec<T>::size);
+      Output inner{out.heap, content, k_is_packed, out.depth + 1};
+      for (const auto& element : items(value)) {
+        VARVE_TRY(Codec<T>::encode(inner, element));
+      }
+      return put_content(out, layout, content);
     }
-    std::vector<std::byte> content;
-    Output inner{out.heap, content, layout != Layout::slotted};
-    for (std::size_t i = 0; i < value.size(); ++i) {
-      VARVE_TRY(Codec<T>::encode(inner, value[i]));
-    }
-    return put_content(out, layout, content);
   }
   static bool decode(Input& in, V& value) {
     const auto content = take_content(in, layout);
-    if constexpr (ByteString<V>) {
-      const auto* const first = reinterpret_cast<const T*>(content.data());
-      value.assign(first, first + content.size());
+    Items& all = value;
+    all.clear();
+    if (content.empty() || (in.depth == k_max_decoded_depth && !ByteString<V>)) {
+      return content.empty();
+    }
+    if constexpr (is_raw()) {
+      all.resize(content.size() / sizeof(T));
+      std::memcpy(all.data(), content.data(), content.size());
+      return true;
+    } else {
+      if constexpr (k_is_contiguous && !k_is_packed) {
+        all.reserve(content.size() / Codec<T>::size);
+      }
+      Input inner{in.heap, content.data(), k_is_packed, in.depth + 1};
+      while (inner.at != content.data() + content.size()) {
+        T element{};
+        if (!Codec<T>::decode(inner, element)) {
+          return false;
+        }
+        all.push_back(std::move(element));
+      }
       return true;
     }
-    Input inner{in.heap, content.data(), layout != Layout::slotted, in.depth + 1};
-    value.clear();
-    while (inner.at != content.data() + content.size()) {
-      T element{};
-      if (in.depth == k_max_decoded_depth || !Codec<T>::decode(inner, element)) {
+  }
+  static bool same(Former& old, const V& value) {
+    if constexpr (is_raw()) {
+      return same_content(old, layout, raw_bytes(value));
+    } else {
+      Former inner = enter_content(old, layout);
+      if (!k_is_packed &&
+          static_cast<std::size_t>(inner.end - inner.at) != items(value).size() * Codec<T>::size) {
         return false;
       }
-      value.push_back(std::move(element));
-    }
-    return true;
-  }
-};
-
-// A map is a vector of slots: the live flag, the key, the value.
-template <Map M>
-struct Codec<M> {
-  using K = typename M::key_type;
-  using V = typename M::mapped_type;
-  static constexpr bool fixed = true;
-  static constexpr std::size_t size = sizeof(Id);
-  static Type describe(Descriptors& all) {
-    static_assert(Key<K>,
-                  "the key of a map or a set is an integer, an enum, a time, a std::string, a byte "
-                  "string, or a std::array of bytes or integers");
-    static_assert(Codec<V>::fixed, "the value of a map cannot contain small strings or vectors");
-    check_keyed_container<M>();
-    const std::array types{all.index_of<bool>(), all.index_of<K>(), all.index_of<V>()};
-    return all.container_of(all.add(Descriptors::struct_of("Slot", "live, key, value", types)),
-                            Layout::slotted);
-  }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const M& value) {
-    std::vector<std::byte> content;
-    Output inner{out.heap, content, false};
-    const auto put_slot = [&](const K& key, const V& mapped) -> Result<void> {
-      content.push_back(std::byte{1});
-      VARVE_TRY(Codec<K>::encode(inner, key));
-      return Codec<V>::encode(inner, mapped);
-    };
-    std::map<K, const V*> sorted;
-    const bool sorts = sorts_maps(out.heap);
-    for (const auto& [key, mapped] : value) {
-      if (sorts) {
-        sorted.emplace(key, &mapped);
-      } else {
-        VARVE_TRY(put_slot(key, mapped));
+      for (const auto& element : items(value)) {
+        if (inner.at == inner.end || !same_value<T>(inner, element)) {
+          return false;
+        }
       }
+      return inner.at == inner.end;
     }
-    for (const auto& [key, mapped] : sorted) {
-      VARVE_TRY(put_slot(key, *mapped));
-    }
-    return put_content(out, Layout::slotted, content);
   }
-  static bool decode(Input& in, M& value) {
-    const auto content = take_content(in, Layout::slotted);
-    value.clear();
-    for (std::size_t at = 0; at < content.size(); at += 1 + Codec<K>::size + Codec<V>::size) {
-      Input inner{in.heap, content.data() + at + 1, false, in.depth + 1};
-      K key{};
-      if (content[at] != std::byte{0} &&
-          (in.depth == k_max_decoded_depth || !Codec<K>::decode(inner, key) ||
-           !Codec<V>::decode(inner, entry_for(value, key)))) {
-        return false;
+  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old,
+                                            [[maybe_unused]] std::uint32_t type, const V& value) {
+    const Items& all = value;
+    if constexpr (is_raw()) {
+      return merge_content(out, old, layout, raw_bytes(value), sizeof(T));
+    } else if constexpr (std::same_as<T, bool>) {
+      const std::vector<std::uint8_t> flags(all.begin(), all.end());
+      return merge_content(out, old, layout, std::as_bytes(std::span(flags)), 1);
+    } else if constexpr (k_is_contiguous) {
+      return merge_elements(out, old, type,
+                            {operations_of<T>(), all.size(), all.data(), sizeof(T)});
+    } else {
+      Elements elements{operations_of<T>(), all.size()};
+      for (const T& element : all) {
+        elements.addresses.push_back(std::addressof(element));
       }
+      return merge_elements(out, old, type, elements);
     }
-    return true;
   }
 
  private:
-  static V& entry_for(M& map, K& key) {
-    if constexpr (requires { map[key]; }) {
-      return map[key];
+  static constexpr bool k_is_packed = layout != Layout::slotted;
+  static constexpr bool k_is_contiguous = std::derived_from<V, std::vector<T>>;
+  using Items = std::conditional_t<k_is_contiguous, std::vector<T>, V>;
+  static const Items& items(const V& value) { return value; }
+  // Whether the elements are in memory as they are stored.
+  static constexpr bool is_raw() {
+    if constexpr (k_is_contiguous && Scalar<T> && !std::same_as<T, bool>) {
+      return Merges<T> && (!k_is_packed || sizeof(T) == 1 || std::is_floating_point_v<T>);
     } else {
-      return map.emplace(key, V{})->second;  // a multimap
+      return false;
     }
+  }
+  static std::span<const std::byte> raw_bytes(const V& value) {
+    return std::as_bytes(std::span(items(value)));
   }
 };
 
@@ -500,30 +332,51 @@ struct FieldList<std::tuple<F&...>> {
   }
   VARVE_NODISCARD static Result<void> encode([[maybe_unused]] Output& out, const F&... fields) {
     Result<void> done;
-    (void)((done = Codec<F>::encode(out, fields)).has_value() && ...);
+    (void)(succeeded(Codec<F>::encode(out, fields), done) && ...);
     return done;
   }
   static bool decode([[maybe_unused]] Input& in, F&... fields) {
     return (Codec<F>::decode(in, fields) && ...);
   }
+  static bool same([[maybe_unused]] Former& old, const F&... fields) {
+    return (same_value<F>(old, fields) && ...);
+  }
+  VARVE_NODISCARD static Result<void> merge(Output& out, [[maybe_unused]] Former& old,
+                                            std::uint32_t type, const F&... fields) {
+    [[maybe_unused]] const TypeField* field = type_at(out.heap, type).fields.data();
+    Result<void> done;
+    (void)(succeeded(merge_value<F>(out, old, field++->type, fields), done) && ...);
+    return done;
+  }
 };
 
 template <Struct T>
 struct Codec<T> {
-  using Fields = FieldList<decltype(std::declval<T&>().kladde_fields())>;
+  using Merged = T;
+  using Fields = FieldList<FieldsOf<T>>;
   static constexpr bool fixed = Fields::fixed;
   static constexpr std::size_t size = Fields::size;
   static Type describe(Descriptors& all) {
     check_struct<T>();
-    return Descriptors::struct_of(T::kladde_name, T::kladde_field_names, Fields::indices(all));
+    return Descriptors::struct_of(struct_name_of<T>(), field_names_of<T>(), Fields::indices(all));
   }
   VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
     return std::apply([&](const auto&... fields) { return Fields::encode(out, fields...); },
-                      value.kladde_fields());
+                      detail::fields_of(value));
   }
   static bool decode(Input& in, T& value) {
     return std::apply([&](auto&... fields) { return Fields::decode(in, fields...); },
-                      value.kladde_fields());
+                      detail::fields_of(value));
+  }
+  static bool same(Former& old, const T& value) {
+    return std::apply([&](const auto&... fields) { return Fields::same(old, fields...); },
+                      detail::fields_of(value));
+  }
+  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
+                                            const T& value) {
+    return std::apply(
+        [&](const auto&... fields) { return Fields::merge(out, old, type, fields...); },
+        detail::fields_of(value));
   }
   // The position of a member among the stored fields; their number if it is not stored.
   template <class M, class Owner>
@@ -537,8 +390,35 @@ struct Codec<T> {
           (void)(((std::is_same_v<const F, const M> && &fields == wanted) || ++position == 0) ||
                  ...);
         },
-        sample.kladde_fields());
+        detail::fields_of(sample));
     return position;
+  }
+};
+
+template <Converted T>
+struct Codec<T> {
+  using Merged = T;
+  using Stored = StoredType<T>;
+  static constexpr bool fixed = Codec<Stored>::fixed;
+  static constexpr std::size_t size = Codec<Stored>::size;
+  static Type describe(Descriptors& all) { return Codec<Stored>::describe(all); }
+  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
+    return Codec<Stored>::encode(out, StoredAs<T>::store(value));
+  }
+  static bool decode(Input& in, T& value) {
+    Stored stored{};
+    if (!Codec<Stored>::decode(in, stored)) {
+      return false;
+    }
+    value = StoredAs<T>::load(std::move(stored));
+    return true;
+  }
+  static bool same(Former& old, const T& value) {
+    return same_value<Stored>(old, StoredAs<T>::store(value));
+  }
+  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
+                                            const T& value) {
+    return merge_value<Stored>(out, old, type, StoredAs<T>::store(value));
   }
 };
 

@@ -9,6 +9,7 @@ namespace varve::kladde::detail {
 
 template <class T, class... F>
 struct TupleCodec {
+  using Merged = T;
   using Fields = FieldList<std::tuple<F&...>>;
   static constexpr bool fixed = Fields::fixed;
   static constexpr std::size_t size = Fields::size;
@@ -21,6 +22,14 @@ struct TupleCodec {
   static bool decode(Input& in, T& value) {
     return std::apply([&](F&... fields) { return Fields::decode(in, fields...); }, value);
   }
+  static bool same(Former& old, const T& value) {
+    return std::apply([&](const F&... fields) { return Fields::same(old, fields...); }, value);
+  }
+  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
+                                            const T& value) {
+    return std::apply([&](const F&... fields) { return Fields::merge(out, old, type, fields...); },
+                      value);
+  }
 };
 template <class A, class B>
 struct Codec<std::pair<A, B>> : TupleCodec<std::pair<A, B>, A, B> {};
@@ -28,27 +37,105 @@ template <class... F>
 struct Codec<std::tuple<F...>> : TupleCodec<std::tuple<F...>, F...> {};
 
 // Stored as a tuple, because the format's descriptor for arrays is reserved.
-template <class T, std::size_t N>
-struct Codec<std::array<T, N>> {
+template <class A, class T, std::size_t N>
+struct ArrayCodec {
+  using Merged = A;
   static constexpr bool fixed = Codec<T>::fixed;
   static constexpr std::size_t size = N * Codec<T>::size;
   static Type describe(Descriptors& all) {
     return Descriptors::tuple_of("Array", std::vector<std::uint32_t>(N, all.index_of<T>()));
   }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const std::array<T, N>& value) {
+  VARVE_NODISCARD static Result<void> encode(Output& out, const A& value) {
+    if constexpr (Scalar<T> && Merges<T> && N > 0) {
+      if (!out.packed) {
+        put_bytes(out, std::data(value), size);
+        return {};
+      }
+    }
     for (const T& element : value) {
       VARVE_TRY(Codec<T>::encode(out, element));
     }
     return {};
   }
-  static bool decode(Input& in, std::array<T, N>& value) {
+  static bool decode(Input& in, A& value) {
     return std::ranges::all_of(value, [&](T& element) { return Codec<T>::decode(in, element); });
+  }
+  static bool same(Former& old, const A& value) {
+    return std::ranges::all_of(value, [&](const T& each) { return same_value<T>(old, each); });
+  }
+  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
+                                            const A& value) {
+    if constexpr (Scalar<T> && Merges<T>) {
+      if (!old.packed) {
+        old.at += size;
+        return encode(out, value);
+      }
+    }
+    const TypeField* field = type_at(out.heap, type).fields.data();
+    for (const T& element : value) {
+      VARVE_TRY(merge_value<T>(out, old, field++->type, element));
+    }
+    return {};
+  }
+};
+template <class T, std::size_t N>
+struct Codec<std::array<T, N>> : ArrayCodec<std::array<T, N>, T, N> {};
+template <class A>
+  requires std::is_bounded_array_v<A>
+struct Codec<A> : ArrayCodec<A, std::remove_extent_t<A>, std::extent_v<A>> {};
+
+// A type that is stored as the byte string Codec<T>::bytes_of(value).
+template <class T>
+struct ByteStringCodec {
+  using Merged = T;
+  static constexpr bool fixed = true;
+  static constexpr std::size_t size = sizeof(Id);
+  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
+    return put_content(out, Layout::slotted, Codec<T>::bytes_of(value));
+  }
+  static bool same(Former& old, const T& value) {
+    return same_content(old, Layout::slotted, Codec<T>::bytes_of(value));
+  }
+  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t,
+                                            const T& value) {
+    return merge_content(out, old, Layout::slotted, Codec<T>::bytes_of(value), 1);
+  }
+};
+
+// The name of a file need not be UTF-8.
+template <Path T>
+struct Codec<T> : ByteStringCodec<T> {
+  static std::span<const std::byte> bytes_of(const T& value) { return simple_key_bytes(value); }
+  static Type describe(Descriptors& all) { return all.path_of(); }
+  static bool decode(Input& in, T& value) {
+    value = T(std::string(text_of(take_content(in, Layout::slotted))));
+    return true;
+  }
+};
+
+template <std::size_t N>
+struct Codec<FixedBytes<N>> : ByteStringCodec<FixedBytes<N>> {
+  static std::span<const std::byte> bytes_of(const FixedBytes<N>& value) {
+    return std::as_bytes(std::span(value.data(), N));
+  }
+  static Type describe(Descriptors& all) {
+    static_assert(N > 0, "FixedBytes needs at least one byte");
+    return all.fixed_bytes_of(N);
+  }
+  // Opening has refused any other length than N, but a repair may have left no allocation.
+  static bool decode(Input& in, FixedBytes<N>& value) {
+    if (const auto content = take_content(in, Layout::slotted); content.size() == N) {
+      std::memcpy(value.data(), content.data(), N);
+    } else {
+      value.fill(0);
+    }
+    return true;
   }
 };
 
 // The unit is part of the fingerprint, so seconds are never read as milliseconds.
 template <Time T>
-struct Codec<T> {
+struct Codec<T> : LeafCodec<T> {
   using Count = typename T::rep;
   using Duration = std::chrono::duration<Count, typename T::period>;
   static constexpr bool fixed = true;
@@ -66,43 +153,19 @@ struct Codec<T> {
     value = T(Duration(count));
     return true;
   }
-};
-
-// A set is a map whose values have no bytes.
-template <Set S>
-struct Codec<S> {
-  using AsMap = std::map<typename S::key_type, std::tuple<>>;
-  static constexpr bool fixed = true;
-  static constexpr std::size_t size = sizeof(Id);
-  static Type describe(Descriptors& all) {
-    check_keyed_container<S>();
-    return Codec<AsMap>::describe(all);
-  }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const S& value) {
-    AsMap map;
-    for (const auto& key : value) {
-      map.try_emplace(map.end(), key);
-    }
-    return Codec<AsMap>::encode(out, map);
-  }
-  static bool decode(Input& in, S& value) {
-    AsMap map;
-    const bool decoded = Codec<AsMap>::decode(in, map);
-    value.clear();
-    while (!map.empty()) {
-      value.insert(value.end(), std::move(map.extract(map.begin()).key()));
-    }
-    return decoded;
+  static bool same(Former& old, const T& value) {
+    return same_value(old, std::bit_cast<Count>(value));
   }
 };
 
 template <>
-struct Codec<std::monostate> {
+struct Codec<std::monostate> : LeafCodec<std::monostate> {
   static constexpr bool fixed = true;
   static constexpr std::size_t size = 0;
   static Type describe(Descriptors&) { return Descriptors::struct_of("monostate", "", {}); }
   VARVE_NODISCARD static Result<void> encode(Output&, const std::monostate&) { return {}; }
   static bool decode(Input&, std::monostate&) { return true; }
+  static bool same(Former&, const std::monostate&) { return true; }
 };
 
 // An enum of `Width` bytes whose variants have these payloads. In a slotted place all variants are
@@ -129,16 +192,32 @@ struct UnionCodec {
     in.at = in.packed ? in.at : begin + size;
     return decoded;
   }
+  // `payload` gets the struct of the variant's fields. It runs only if the variant stays the same.
+  template <class MergePayload>
+  VARVE_NODISCARD static Result<void> merge_variant(Output& out, Former& old, std::uint32_t type,
+                                                    std::size_t index, Encoder value,
+                                                    MergePayload payload) {
+    const std::byte* const begin = old.at;
+    if (take_number(old, Width) != index) {
+      old.at = begin;
+      return replace_former(out, old, type, value);
+    }
+    auto merged = encode_variant(
+        out, index, [&] { return payload(type_at(out.heap, type).references[index]); });
+    old.at = old.packed ? old.at : begin + size;
+    return merged;
+  }
 };
+
+// The type of the only field of a struct.
+inline std::uint32_t only_field_of(const Heap& heap, std::uint32_t type) {
+  return type_at(heap, type).fields.front().type;
+}
 
 template <class T>
 struct Codec<std::optional<T>> : UnionCodec<1, T> {
-  static Type describe(Descriptors& all) {
-    const std::array some{all.index_of<T>()};
-    const std::array variants{Descriptors::struct_of("None", "", {}),
-                              Descriptors::struct_of("Some", "0", some)};
-    return Descriptors::union_of("Option", 1, variants);
-  }
+  using Merged = std::optional<T>;
+  static Type describe(Descriptors& all) { return Descriptors::option_of(all.index_of<T>()); }
   VARVE_NODISCARD static Result<void> encode(Output& out, const std::optional<T>& value) {
     return Codec::encode_variant(
         out, value ? 1 : 0, [&] { return value ? Codec<T>::encode(out, *value) : Result<void>(); });
@@ -149,28 +228,118 @@ struct Codec<std::optional<T>> : UnionCodec<1, T> {
       return index == 0 || Codec<T>::decode(in, value.emplace());
     });
   }
+  static bool same(Former& old, const std::optional<T>& value) {
+    return Codec::decode_variant(old, [&](std::uint64_t index) {
+      return value ? index == 1 && same_value<T>(old, *value) : index == 0;
+    });
+  }
+  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
+                                            const std::optional<T>& value) {
+    const auto payload = [&](std::uint32_t fields) -> Result<void> {
+      if (!value) {
+        return {};
+      }
+      return merge_value<T>(out, old, only_field_of(out.heap, fields), *value);
+    };
+    return Codec::merge_variant(out, old, type, value ? 1 : 0, detail::encoder_of(value), payload);
+  }
 };
+
+// An optional of a pointer, because today's kladde has no null pointer. The target's codec is used
+// only inside functions, so that a struct can point to itself.
+template <Box P>
+struct Codec<P> : UnionCodec<1, Id> {
+  using Merged = P;
+  using T = std::remove_const_t<typename P::element_type>;
+  static Type describe(Descriptors& all) {
+    static_assert(!std::is_polymorphic_v<T> || std::is_final_v<T>,
+                  "a kladde document would store only the base class of this std::unique_ptr's "
+                  "target; specialise varve::kladde::StoredAs for the std::unique_ptr, and store a "
+                  "std::variant of the derived classes");
+    static_assert(Codec<T>::fixed,
+                  "the target of a std::unique_ptr cannot contain small strings or vectors");
+    return all.box_of(all.index_of<T>());
+  }
+  VARVE_NODISCARD static Result<void> encode(Output& out, const P& value) {
+    return Codec::encode_variant(out, value ? 1 : 0, [&]() -> Result<void> {
+      if (!value) {
+        return {};
+      }
+      return put_target(out, encoder_of<T>(*value));
+    });
+  }
+  static bool decode(Input& in, P& value) {
+    value.reset();
+    return Codec::decode_variant(in, [&](std::uint64_t index) {
+      Input inner{in.heap, index == 0 ? nullptr : take_target(in), false, in.depth + 1};
+      if (inner.at == nullptr || in.depth == k_max_decoded_depth) {
+        return inner.at == nullptr;
+      }
+      auto target = std::make_unique<T>();
+      const bool decoded = Codec<T>::decode(inner, *target);
+      value = std::move(target);
+      return decoded;
+    });
+  }
+  static bool same(Former& old, const P& value) {
+    return Codec::decode_variant(old, [&](std::uint64_t index) {
+      if (index == 0 || !value) {
+        return index == 0 && !value;
+      }
+      Former inner = enter_content(old, Layout::slotted);
+      return inner.at != inner.end && same_value<T>(inner, *value);
+    });
+  }
+  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
+                                            const P& value) {
+    const auto payload = [&](std::uint32_t fields) -> Result<void> {
+      if (!value) {
+        return {};
+      }
+      return merge_target(out, old, only_field_of(out.heap, fields), merger_of<T>(*value));
+    };
+    return Codec::merge_variant(out, old, type, value ? 1 : 0, detail::encoder_of(value), payload);
+  }
+};
+
+template <class T>
+struct Unconverted : std::type_identity<T> {};
+template <Converted T>
+struct Unconverted<T> : Unconverted<StoredType<T>> {};
 
 // Whether an alternative is stored as a variant with its own name and fields. Any other one is the
 // only field of its variant.
 template <class A>
-concept OwnVariant = Struct<A> || std::same_as<A, std::monostate>;
+concept OwnVariant = Struct<typename Unconverted<A>::type> ||
+                     std::same_as<typename Unconverted<A>::type, std::monostate>;
+
+template <class T>
+inline constexpr bool is_fixed_bytes = false;
+template <std::size_t N>
+inline constexpr bool is_fixed_bytes<FixedBytes<N>> = true;
 
 // Empty if the descriptor of A names it. The names are part of the fingerprint.
 template <class A>
 constexpr std::string_view alternative_name() {
-  if constexpr (Text<A>) {
+  if constexpr (Converted<A>) {
+    return alternative_name<StoredType<A>>();
+  } else if constexpr ((Path<A> || Box<A> || is_instance<A, std::list> || std::same_as<A, char>) &&
+                       !Merges<A>) {
+    return "Array";  // as in the files of a program that has its own codec for the type
+  } else if constexpr (Text<A>) {
     return "String";
+  } else if constexpr (Path<A> || Box<A>) {
+    return Path<A> ? "Bytes" : "Option";
   } else if constexpr (Vector<A>) {
     return ByteString<A> ? "Bytes" : "Vec";
   } else if constexpr (Map<A> || Set<A>) {
     return Map<A> ? "Map" : "Set";
   } else if constexpr (is_instance<A, std::optional> || is_instance<A, std::variant>) {
     return is_instance<A, std::optional> ? "Option" : "Variant";
-  } else if constexpr (Scalar<A> || Enum<A> || Time<A>) {
+  } else if constexpr (Scalar<A> || Enum<A> || Time<A> || is_fixed_bytes<A>) {
     return "";
   } else {
-    return is_instance<A, std::tuple> || is_instance<A, std::pair> ? "Tuple" : "Array";
+    return Tuple<A> ? "Tuple" : "Array";
   }
 }
 
@@ -178,12 +347,15 @@ constexpr std::string_view alternative_name() {
 struct DeclaredNames {
   template <class T>
   void add() {
-    if constexpr (Struct<T>) {
-      names.emplace_back(T::kladde_name);
+    if constexpr (Converted<T>) {
+      add<StoredType<T>>();
+    } else if constexpr (Struct<T>) {
+      names.push_back(struct_name_of<T>());
+    } else if constexpr (Box<T> && Merges<T>) {
+      add<typename Codec<T>::T>();
     } else if constexpr (Enum<T>) {
       names.push_back(std::get<0>(Codec<T>::listed));
-    } else if constexpr (is_instance<T, std::tuple> || is_instance<T, std::pair> ||
-                         is_instance<T, std::variant>) {
+    } else if constexpr (Tuple<T> || is_instance<T, std::variant>) {
       add_each(std::type_identity<T>());
     } else if constexpr (Map<T>) {
       add_each(std::type_identity<std::pair<typename T::key_type, typename T::mapped_type>>());
@@ -201,6 +373,7 @@ struct DeclaredNames {
 
 template <class... A>
 struct Codec<std::variant<A...>> : UnionCodec<4, A...> {
+  using Merged = std::variant<A...>;
   static Type describe(Descriptors& all) {
     const std::array<Type, sizeof...(A)> variants{describe_alternative<A>(all)...};
     if (const auto own = all.known.find(Descriptors::tag_of<std::variant<A...>>());
@@ -217,6 +390,24 @@ struct Codec<std::variant<A...>> : UnionCodec<4, A...> {
     return Codec::decode_variant(in, [&](std::uint64_t index) {
       return decode_alternative(in, value, index, std::index_sequence_for<A...>());
     });
+  }
+  static bool same(Former& old, const std::variant<A...>& value) {
+    const auto payload = [&]<class T>(const T& chosen) { return same_value<T>(old, chosen); };
+    return Codec::decode_variant(old, [&](std::uint64_t index) {
+      return index == value.index() && std::visit(payload, value);
+    });
+  }
+  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
+                                            const std::variant<A...>& value) {
+    const auto payload = [&](std::uint32_t fields) {
+      return std::visit(
+          [&]<class T>(const T& chosen) {
+            return merge_value<T>(out, old,
+                                  OwnVariant<T> ? fields : only_field_of(out.heap, fields), chosen);
+          },
+          value);
+    };
+    return Codec::merge_variant(out, old, type, value.index(), detail::encoder_of(value), payload);
   }
 
  private:

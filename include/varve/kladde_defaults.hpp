@@ -37,26 +37,26 @@ struct DeclaredType {
 };
 
 template <class T>
-inline constexpr bool is_array = false;
+inline constexpr bool is_array = std::is_bounded_array_v<T>;
 template <class T, std::size_t N>
 inline constexpr bool is_array<std::array<T, N>> = true;
 
-std::unexpected<Error> no_default_constructor(const char* name);
+std::unexpected<Error> no_default_constructor(std::string_view name);
 
 template <Struct T>
 VARVE_NODISCARD Result<void> with_fields_of(const void* value, const UseFields& use) {
   if (value != nullptr) {
     return std::apply(
         [&](const auto&... fields) {
-          return use(std::array<Encoder, sizeof...(fields)>{encoder_of(fields)...});
+          return use(std::array<Encoder, sizeof...(fields)>{detail::encoder_of(fields)...});
         },
-        static_cast<const T*>(value)->kladde_fields());
+        detail::fields_of(*static_cast<const T*>(value)));
   }
   if constexpr (requires { T{}; }) {
     const T fresh{};
     return with_fields_of<T>(std::addressof(fresh), use);
   } else {
-    return no_default_constructor(T::kladde_name);
+    return no_default_constructor(struct_name_of<T>());
   }
 }
 
@@ -77,10 +77,39 @@ VARVE_NODISCARD Result<void> with_elements_of(const void* value, const UseFields
   return use(elements);
 }
 
+// The same for a type that is stored as a struct, a tuple or an array. Its defaults are what a
+// default-constructed T is stored as.
+template <Converted T, WithFields WithStored>
+VARVE_NODISCARD Result<void> with_stored_form_of(const void* value, const UseFields& use) {
+  const auto with = [&](const T& original) {
+    const StoredType<T>& stored = StoredAs<T>::store(original);
+    return WithStored(std::addressof(stored), use);
+  };
+  return value != nullptr ? with(*static_cast<const T*>(value)) : with(T{});
+}
+
+template <class T>
+constexpr bool has_parts() {
+  using Stored = typename Unconverted<T>::type;
+  return Struct<Stored> || Tuple<Stored> || is_array<Stored>;
+}
+
+// T must have parts.
+template <class T>
+constexpr WithFields with_parts_of() {
+  if constexpr (Converted<T>) {
+    return with_stored_form_of<T, with_parts_of<StoredType<T>>()>;
+  } else if constexpr (Struct<T>) {
+    return with_fields_of<T>;
+  } else {
+    return with_elements_of<T>;
+  }
+}
+
 template <Struct T>
 inline constexpr auto field_hashes = [] {
   std::array<std::uint64_t, listed_count<T>> hashes{};
-  std::string_view names = T::kladde_field_names;
+  std::string_view names = field_names_of<T>();
   for (std::uint64_t& hash : hashes) {
     hash = hash_of_name(take_name(names));
   }
@@ -108,18 +137,27 @@ class DefaultsCollector {
     if (known == all_.known.end() || seen_[known->second]) {
       return;
     }
-    const std::uint32_t index = known->second;
-    seen_[index] = true;
+    seen_[known->second] = true;
+    visit_at<T>(known->second, std::nullopt);
+  }
+  template <class Declared>
+  void visit_at(std::uint32_t index, std::optional<std::size_t> variant) {
+    using T = typename Unconverted<Declared>::type;
+    if constexpr (std::is_array_v<T> && !Merges<T>) {
+      return;
+    } else if constexpr (has_parts<Declared>()) {
+      found_.push_back({index, variant, with_parts_of<Declared>()});
+    }
     if constexpr (Struct<T>) {
-      visit_struct<T>(index, std::nullopt);
+      visit_struct<T>(index, variant);
     } else if constexpr (is_instance<T, std::variant>) {
       visit_alternatives(index, std::type_identity<T>());
-    } else if constexpr (is_instance<T, std::tuple> || is_instance<T, std::pair>) {
-      found_.push_back({index, std::nullopt, with_elements_of<T>});
+    } else if constexpr (Tuple<T>) {
       visit_each(std::type_identity<T>());
-    } else if constexpr (is_array<T>) {
-      found_.push_back({index, std::nullopt, with_elements_of<T>});
-      visit<typename T::value_type>();
+    } else if constexpr (std::is_array_v<T>) {
+      visit<std::remove_extent_t<T>>();
+    } else if constexpr (Box<T>) {
+      visit<std::remove_const_t<typename T::element_type>>();
     } else if constexpr (Map<T>) {
       visit<typename T::mapped_type>();
     } else if constexpr (!Text<T> && requires { typename T::value_type; }) {
@@ -132,25 +170,30 @@ class DefaultsCollector {
   }
   template <class T>
   void visit_struct(std::uint32_t index, std::optional<std::size_t> variant) {
-    found_.push_back({index, variant, with_fields_of<T>});
-    if constexpr (requires { T::kladde_removed(); }) {
+    if constexpr (requires { kladde_declared_removal(About<T>()); }) {
+      changes_.push_back(
+          {index, variant, FieldChange::Kind::removed, kladde_declared_removal(About<T>())});
+    } else if constexpr (requires { T::kladde_removed(); }) {
       changes_.push_back({index, variant, FieldChange::Kind::removed, T::kladde_removed()});
     }
     [&]<std::size_t... Field>(std::index_sequence<Field...>) {
       (visit_renaming<T, FieldTag<field_hashes<T>[Field]>>(index, variant), ...);
     }(std::make_index_sequence<listed_count<T>>());
-    visit_each(std::type_identity<decltype(std::declval<T&>().kladde_fields())>());
+    visit_each(std::type_identity<FieldsOf<T>>());
   }
   template <class T, class Tag>
   void visit_renaming(std::uint32_t index, std::optional<std::size_t> variant) {
-    if constexpr (requires { T::kladde_renamed(Tag()); }) {
+    if constexpr (requires { kladde_declared_renaming(About<T>(), Tag()); }) {
+      changes_.push_back({index, variant, FieldChange::Kind::renamed,
+                          kladde_declared_renaming(About<T>(), Tag())});
+    } else if constexpr (requires { T::kladde_renamed(Tag()); }) {
       changes_.push_back({index, variant, FieldChange::Kind::renamed, T::kladde_renamed(Tag())});
     }
   }
   template <class A>
   void visit_alternative(std::uint32_t index, std::size_t variant) {
-    if constexpr (Struct<A>) {
-      visit_struct<A>(index, variant);
+    if constexpr (OwnVariant<A>) {
+      visit_at<A>(index, variant);
     } else {
       visit<A>();
     }

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Durable C++ values in a kladde file: integers other than char, floats, bool, std::string, vector,
-// deque, array, pair, tuple, map, unordered_map, set, unordered_set, optional, variant, monostate,
-// chrono durations and times of the system clock, and the structs, enums and compact containers of
-// kladde_codec.hpp, nested freely.
+// Durable C++ values in a kladde file: integers, floats, bool, std::string, filesystem::path,
+// vector, deque, list, array, C arrays, pair, tuple, map, unordered_map, set, unordered_set,
+// optional, unique_ptr, variant, monostate, chrono durations and times of the system clock, the
+// structs and enums of kladde_codec.hpp and kladde_declare.hpp, and the compact containers of
+// kladde_encoding.hpp, nested freely.
 //
-//   VARVE_ASSIGN(auto note, kladde::Document<Note>::open_evolving("note.kladde"));
-//   VARVE_TRY(note.root().field(&Note::lines).push_back("water the beans"));
+//   VARVE_ASSIGN(auto file, kladde::Document<Note>::open_evolving("note.kladde"));
+//   VARVE_ASSIGN(Note note, file.root().get());
+//   note.lines.push_back("water the beans");
+//   VARVE_TRY(file.root().set(note));  // writes only the new line
 //
 // The whole value is kept in memory, so reads do no I/O. Each mutation is one transaction of the
 // store, or part of the enclosing Document::transact(); one that fails changes nothing.
@@ -28,9 +31,11 @@ struct HeapDeleter {
   void operator()(Heap* heap) const;
 };
 using HeapPointer = std::unique_ptr<Heap, HeapDeleter>;
-VARVE_NODISCARD Result<void> create_heap(io::FileSystem& files, const std::string& path,
-                                         const TypeTable& table, Encoder initial,
-                                         const StoreOptions& options);
+// `if_missing` opens a file that exists, or that another process creates first.
+enum class Creation : std::uint8_t { exclusive, if_missing };
+VARVE_NODISCARD Result<HeapPointer> create_heap(io::FileSystem& files, const std::string& path,
+                                                const TypeTable& table, Encoder initial,
+                                                Creation creation, const StoreOptions& options);
 VARVE_NODISCARD Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
                                               const TypeTable& table, const StoreOptions& options);
 // Reads the value at `root`, converts it, and passes the result to `store`.
@@ -65,10 +70,6 @@ VARVE_NODISCARD Result<HeapPointer> open_migrated_heap(
 VARVE_NODISCARD Result<void> close_heap(Heap& heap);
 VARVE_NODISCARD Result<void> purge_heap(Heap& heap);
 VARVE_NODISCARD Result<bool> refresh_heap(Heap& heap);
-// Does nothing if the file exists, or if another process creates it first.
-VARVE_NODISCARD Result<void> create_missing_heap(io::FileSystem& files, const std::string& path,
-                                                 const TypeTable& table, Encoder initial,
-                                                 const StoreOptions& options);
 Location root_of(Heap& heap);
 // Fails inside a transaction.
 VARVE_NODISCARD Result<Store*> idle_store(Heap& heap);
@@ -133,8 +134,10 @@ class Document {
   VARVE_NODISCARD static Result<Document> create(io::FileSystem& files, const std::string& path,
                                                  const T& initial = {},
                                                  const StoreOptions& options = {}) {
-    VARVE_TRY(detail::create_heap(files, path, types(), detail::encoder_of(initial), options));
-    return open(files, path, options);
+    VARVE_ASSIGN(detail::HeapPointer heap,
+                 detail::create_heap(files, path, types(), detail::encoder_of(initial),
+                                     detail::Creation::exclusive, options));
+    return Document(std::move(heap));
   }
   // Fails without writing (ErrorCode::unsupported, reason "schema-mismatch") if the file has
   // another type, and names the difference; ErrorCode::damaged if its value is invalid;
@@ -150,9 +153,10 @@ class Document {
                                                          const std::string& path,
                                                          const T& initial = {},
                                                          const StoreOptions& options = {}) {
-    VARVE_TRY(
-        detail::create_missing_heap(files, path, types(), detail::encoder_of(initial), options));
-    return open(files, path, options);
+    VARVE_ASSIGN(detail::HeapPointer heap,
+                 detail::create_heap(files, path, types(), detail::encoder_of(initial),
+                                     detail::Creation::if_missing, options));
+    return Document(std::move(heap));
   }
   // As open_or_create(), but converts a file that an earlier declaration of T wrote. Fields,
   // enumerators and alternatives are matched by name at any depth, and may be added or reordered. A
@@ -162,8 +166,9 @@ class Document {
   // (ErrorCode::unsupported, reason "schema-mismatch"), and so does a version above 1
   // ("unknown-version").
   //
-  // The file is replaced atomically, as by migrate(). With `options.read_only`, the value is
-  // converted in memory instead, now and by each refresh().
+  // The file is replaced atomically, as by migrate(). Unless a step runs or a field is removed, the
+  // earlier file stays as ".NAME.earlier", for rolling the program back. With `options.read_only`,
+  // the value is converted in memory instead, now and by each refresh().
   VARVE_NODISCARD static Result<Document> open_evolving(io::FileSystem& files,
                                                         const std::string& path,
                                                         const T& initial = {},
@@ -294,7 +299,8 @@ class Document {
     return store->status();
   }
   // Replaces the file, atomically and durably, by one that has only the current value: no erased
-  // key and no overwritten byte. References into maps that had erased keys become stale. Needs disk
+  // key and no overwritten byte. It also deletes the ".NAME.earlier" of a conversion, unless that
+  // has been written to since. References into maps that had erased keys become stale. Needs disk
   // space for both files; not allowed inside transact() or for_each().
   VARVE_NODISCARD Result<void> purge() { return detail::purge_heap(*heap_); }
 

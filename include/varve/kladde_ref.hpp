@@ -31,24 +31,14 @@ struct Location {
   std::vector<Step> steps = {};
 };
 
-// A borrowed value together with the function that encodes it.
-struct Encoder {
-  const void* value;
-  Result<void> (*encode)(Output& out, const void* value);
+// A borrowed key of a map.
+struct KeyView {
+  std::span<const std::byte> bytes;
+  Encoder encoder;
 };
-template <class T>
-Encoder encoder_of(const T& value) {
-  return {&value, [](Output& out, const void* erased) {
-            return Codec<T>::encode(out, *static_cast<const T*>(erased));
-          }};
-}
 template <class K>
-std::span<const std::byte> key_bytes(const K& key) {
-  if constexpr (std::is_same_v<K, std::string> || ByteString<K>) {
-    return std::as_bytes(std::span(key));
-  } else {
-    return std::as_bytes(std::span(&key, 1));
-  }
+KeyView key_view(const K& key, std::string&& buffer = {}) {
+  return {detail::key_bytes(key, buffer), detail::encoder_of(key)};
 }
 
 Location field_of(const Location& record, std::size_t position);
@@ -76,17 +66,18 @@ VARVE_NODISCARD Result<void> replace_text(const Location& text, std::optional<st
                                           std::size_t length, std::string_view replacement);
 VARVE_NODISCARD Result<void> erase_elements(const Location& vector, std::size_t index,
                                             std::size_t count);
-VARVE_NODISCARD Result<void> put_entry(const Location& map, std::span<const std::byte> key,
-                                       Encoder value);
+VARVE_NODISCARD Result<void> put_entry(const Location& map, const KeyView& key, Encoder value);
 VARVE_NODISCARD Result<bool> erase_entry(const Location& map, std::span<const std::byte> key);
 // An element of a vector, the end of one, or an entry of a map.
 struct Position {
   const Location& container;
   std::optional<std::size_t> index = std::nullopt;
-  std::optional<std::span<const std::byte>> key = std::nullopt;
+  std::optional<KeyView> key = std::nullopt;
 };
 VARVE_NODISCARD Result<void> move_value(const Position& from, const Position& to);
 Location array_element_of(const Location& array, std::size_t index);
+// The value that the pointer at a location leads to.
+Location target_of(const Location& pointer);
 std::unexpected<Error> nested_too_deeply();
 
 // An iteration in progress. The heap keeps `next` in step with changes of the container.
@@ -115,8 +106,7 @@ auto view_of(Input in, const Location& location) {
     Codec<T>::decode(in, value);
     return value;
   } else if constexpr (std::same_as<T, std::string>) {
-    const auto bytes = take_content(in, Layout::packed);
-    return std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+    return text_of(take_content(in, Layout::packed));
   } else if constexpr (ByteString<T>) {
     const auto bytes = take_content(in, Layout::slotted);
     return std::span(reinterpret_cast<const typename T::value_type*>(bytes.data()), bytes.size());
@@ -128,7 +118,7 @@ auto view_of(Input in, const Location& location) {
 // The same for a key, which cannot have a Ref.
 template <class K>
 auto view_of_key(Input in, const Location& location) {
-  if constexpr (is_integer_array<K>) {
+  if constexpr (is_integer_array<K> || Tuple<K> || Path<K> || Converted<K>) {
     K key{};
     Codec<K>::decode(in, key);
     return key;
@@ -167,9 +157,11 @@ class RefBase {
     }
     return value;
   }
-  // Replaces the value and frees all that the old one owned.
+  // Replaces the value, in one transaction. It compares all of the value with the stored one, and
+  // journals only the differences; inside for_each() it journals all of it. Every reference into
+  // the value's containers becomes stale, also if they are unchanged.
   VARVE_NODISCARD Result<void> set(const T& value) const {
-    return assign(location_, encoder_of(value));
+    return assign(location_, merger_of<T>(value));
   }
 
  protected:
@@ -180,6 +172,15 @@ class RefBase {
   friend class ContainerRef;
   Location location_;
 };
+
+// A C array is read and written as a std::array.
+template <class T>
+struct Assignable : std::type_identity<T> {};
+template <class T>
+  requires std::is_bounded_array_v<T>
+struct Assignable<T>
+    : std::type_identity<
+          std::array<typename Assignable<std::remove_extent_t<T>>::type, std::extent_v<T>>> {};
 
 // What vectors and maps share. `Where` is an index or a key, and V the type of the values.
 template <class C, class Where, class V>
@@ -193,7 +194,7 @@ class ContainerRef : public RefBase<C> {
     requires std::same_as<typename M::mapped_type, V>
   VARVE_NODISCARD Result<void> move_to(const Where& from, const Ref<M>& target,
                                        const typename M::key_type& key) const {
-    return move_value(position_of(from), {target.location_, std::nullopt, key_bytes(key)});
+    return move_value(position_of(from), {target.location_, std::nullopt, detail::key_view(key)});
   }
   // The value ends up at `index`, or else last.
   template <Vector T>
@@ -204,9 +205,9 @@ class ContainerRef : public RefBase<C> {
   }
 
  private:
-  Position position_of(const Where& where) const {
+  Position position_of(const Where& where, [[maybe_unused]] std::string&& buffer = {}) const {
     if constexpr (Map<C>) {
-      return {this->location(), std::nullopt, key_bytes(where)};
+      return {this->location(), std::nullopt, detail::key_view(where, std::move(buffer))};
     } else {
       return {this->location(), where};
     }
@@ -222,8 +223,8 @@ class ContainerRef : public RefBase<C> {
 // back. A reference into a SmallVector names a position, and does not become stale.
 //
 // Vectors and maps have for_each(), which copies nothing. Its visitor gets a number, a time, an
-// enum or a key that is an array by value, a std::string as std::string_view, a byte string as
-// std::span, and any other value as a Ref. It returns void, bool (false stops), Result<void> or
+// enum by value, a std::string as std::string_view, a byte string as std::span, any other key by
+// value, and any other value as a Ref. It returns void, bool (false stops), Result<void> or
 // Result<bool>; an error or an exception ends the iteration. It may change the document, and erase
 // from the container: each element that stays is visited once. A view survives erase(), put() and
 // set(), but not an edit of that very string in place, nor the end of the visit.
@@ -240,8 +241,9 @@ class Ref<T> : public detail::RefBase<T> {
   // The member may be an inherited one.
   template <class M, class Owner = T>
     requires std::is_base_of_v<Owner, T> || std::same_as<Owner, T>
-  Ref<M> field(M Owner::* member) const {
-    return Ref<M>(detail::field_of(this->location(), detail::Codec<T>::position_of(member)));
+  Ref<typename detail::Assignable<M>::type> field(M Owner::* member) const {
+    return Ref<typename detail::Assignable<M>::type>(
+        detail::field_of(this->location(), detail::Codec<T>::position_of(member)));
   }
 };
 
@@ -273,6 +275,21 @@ class Ref<std::optional<T>> : public detail::RefBase<std::optional<T>> {
   // Its calls fail while the optional is empty.
   Ref<T> value() const {
     return Ref<T>(detail::field_of(detail::variant_of(this->location(), 1), 0));
+  }
+};
+
+template <detail::Box P>
+class Ref<P> : public detail::RefBase<P> {
+ public:
+  using detail::RefBase<P>::RefBase;
+  VARVE_NODISCARD Result<bool> has_value() const {
+    VARVE_ASSIGN(const std::size_t index, detail::variant_index(this->location()));
+    return index == 1;
+  }
+  // Its calls fail if the pointer is null. It becomes stale when the pointer is set.
+  auto value() const {
+    return Ref<std::remove_const_t<typename P::element_type>>(
+        detail::target_of(detail::field_of(detail::variant_of(this->location(), 1), 0)));
   }
 };
 
@@ -338,8 +355,9 @@ class Ref<V> : public detail::ContainerRef<V, std::size_t, typename V::value_typ
   }
 };
 
-// Keys are integers, enums, times, strings, byte strings, or arrays of bytes or integers. They are
-// compared byte by byte. The first keyed access builds a hash index in memory.
+// Keys are integers, enums, times, strings, paths, byte strings, arrays of bytes or integers, or
+// pairs or tuples of these. They are compared byte by byte. The first keyed access builds a hash
+// index in memory.
 template <detail::Map M>
 class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::mapped_type> {
   using K = typename M::key_type;
@@ -369,9 +387,13 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
     found.reserve(keys.size());
     std::array<std::span<const std::byte>, detail::k_keys_per_batch> batch;
     std::array<const std::byte*, detail::k_keys_per_batch> values{};
+    std::array<std::string, detail::Tuple<K> || detail::Converted<K> ? detail::k_keys_per_batch : 1>
+        buffers;
     while (!keys.empty()) {
       const std::size_t count = std::min(keys.size(), batch.size());
-      std::ranges::transform(keys.first(count), batch.begin(), detail::key_bytes<K>);
+      for (std::size_t i = 0; i < count; ++i) {
+        batch[i] = detail::key_bytes(keys[i], buffers[i % buffers.size()]);
+      }
       VARVE_TRY(detail::find_entries(this->location(), {batch.data(), count}, values.data()));
       for (std::size_t i = 0; i < count; ++i) {
         VARVE_ASSIGN(found.emplace_back(), value_at(values[i]));
@@ -382,7 +404,7 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
   }
   // Inserts the key or replaces its value.
   VARVE_NODISCARD Result<void> put(const K& key, const V& value) const {
-    return detail::put_entry(this->location(), detail::key_bytes(key), detail::encoder_of(value));
+    return detail::put_entry(this->location(), detail::key_view(key), detail::merger_of(value));
   }
   // As move_to() within this map.
   VARVE_NODISCARD Result<void> rename(const K& from, const K& to) const {
@@ -422,7 +444,7 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
 template <detail::Set S>
 class Ref<S> : public detail::RefBase<S> {
   using K = typename S::key_type;
-  auto map() const { return Ref<typename detail::Codec<S>::AsMap>(this->location()); }
+  auto map() const { return Ref<std::map<K, std::tuple<>>>(this->location()); }
 
  public:
   using detail::RefBase<S>::RefBase;
@@ -453,8 +475,7 @@ class Ref<std::array<T, N>> : public detail::RefBase<std::array<T, N>> {
   }
 };
 
-template <class T>
-  requires detail::is_instance<T, std::pair> || detail::is_instance<T, std::tuple>
+template <detail::Tuple T>
 class Ref<T> : public detail::RefBase<T> {
  public:
   using detail::RefBase<T>::RefBase;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Warnings that no call can return, because a writer may meet their cause at any time and on any
-// thread. There is one kind: a new file could not be given the permissions of the one before it.
+// thread. For example, a new file could not be given the permissions of the one before it.
 #pragma once
 
 #include <string_view>

@@ -11,6 +11,7 @@ PROGRAM = """
 #include <varve/kladde_document.hpp>
 struct Plain { int x; };
 struct Base { int inherited; };
+struct Shape { virtual ~Shape() = default; VARVE_KLADDE_STRUCT(Shape) };
 struct State %s VARVE_KLADDE_CHECKED_STRUCT(State, a) };
 int main() {
   auto file = varve::kladde::Document<State>::open_or_create(varve::io::posix_file_system(), "f");
@@ -19,7 +20,10 @@ int main() {
 """
 MISTAKES = [
     ("c++17", "{ int a;", "Varve needs C++23"),
-    ("c++23", "{ std::vector<Plain> a;", "cannot store this type"),
+    ("c++23", "{ std::vector<Plain> a;", "write VARVE_KLADDE_DECLARE(Name, members...)"),
+    ("c++23", "{ enum Side { left } a;", "declare the enum with VARVE_KLADDE_ENUM"),
+    ("c++23", "{ std::shared_ptr<int> a;", "use a std::unique_ptr<T> or an index"),
+    ("c++23", "{ std::unique_ptr<Shape> a;", "would store only the base class"),
     ("c++23", "{ int a; int forgotten;", "2 elements"),
     ("c++23", ": Base { int a;", "including those that the struct inherits"),
     ("c++23", "{ int a; VARVE_KLADDE_RENAMED(a, old)", "and then the current name"),

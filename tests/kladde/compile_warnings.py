@@ -49,8 +49,10 @@ struct SameSign { bool operator()(int a, int b) const { return (a < 0) == (b < 0
 struct Hash { template <class K> std::size_t operator()(const K&) const { return 0; } };
 enum class Progress { open, paid, refunded };
 VARVE_KLADDE_ENUM(Progress, open, paid)
+struct Foreign { int kept[2]; int lost; };
+VARVE_KLADDE_DECLARE(Foreign, kept)
 using Lossy = std::tuple<
-    Progress,
+    Progress, Foreign,
     std::vector<Customer>, InPadding, OnNothing, TwoBases, std::optional<Constructed>,
     std::variant<int, Alternative>, Coloured, Counted, Pasted, Leaky<int>, Built<int>,
     std::map<string, int, NoCase>, std::set<int, ByTens>,
@@ -119,6 +121,13 @@ struct Outer {
   VARVE_KLADDE_CHECKED_STRUCT(Outer, kept)
   VARVE_KLADDE_RENAMED(first, kept)
 };
+struct Arrays : User {
+  char serial[12];
+  User owners[2][3];
+  VARVE_KLADDE_CHECKED_STRUCT(Arrays, name, serial, owners)
+};
+struct Memory { char bytes[5000]; int used; };
+VARVE_KLADDE_DECLARE(Memory, bytes, used)
 VARVE_KLADDE_ALLOW(Sides)
 VARVE_KLADDE_ALLOW(Shortest)
 VARVE_KLADDE_ALLOW(Accepted)
@@ -129,7 +138,8 @@ using Complete = std::tuple<
     std::map<string, int, std::less<>>, std::set<int, std::greater<int>>,
     std::set<string, std::ranges::less>, std::unordered_map<Uuid, int, Hash>,
     std::unordered_set<string, Hash, std::equal_to<>>, varve::kladde::PackedVector<int>,
-    std::deque<bool>, Roomy<string>, Roomy<bool>, Roomy<short>, Sides, Light, Outer>;
+    std::deque<bool>, Roomy<string>, Roomy<bool>, Roomy<short>, Sides, Light, Outer,
+    Arrays, Memory>;
 
 int main() {
   const auto complete = varve::kladde::Migrations<Complete>();
@@ -148,6 +158,7 @@ EXPECTED = {
         "TwoBases",
     ],
     "unlisted_member": ["Built", "Leaky", "Pasted"],
+    "undeclared_member": ["Foreign"],
     "container_with_members": ["Coloured", "Counted"],
     "own_key_comparison": ["ByTens", "NoCase", "SameSign", "SameTens", "std::less"],
     "repeated_keys": ["std::multimap", "std::unordered_multimap"],

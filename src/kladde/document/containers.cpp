@@ -6,9 +6,9 @@
 #include <array>
 
 #include "base/endian.hpp"
-#include "base/text_coding.hpp"
 #include "kladde/codec/layout.hpp"
-#include "kladde/document/value_place.hpp"
+#include "kladde/document/patch.hpp"
+#include "kladde/document/value_path.hpp"
 
 namespace varve::kladde::detail {
 
@@ -43,6 +43,14 @@ bool is_over(const Walk& walk, const ValuePlace& place) {
   ValuePlace walked;
   return locate(walk.container, walked) == nullptr && walked.bytes == place.bytes &&
          walked.type == place.type;
+}
+
+// `parts` are the encoders of a key and of its value.
+Result<void> encode_slot_of(Output& out, const void* parts) {
+  const auto& [key, value] = *static_cast<const std::array<Encoder, 2>*>(parts);
+  out.bytes.push_back(std::byte{1});
+  VARVE_TRY(key.encode(out, key.value));
+  return value.encode(out, value.value);
 }
 
 // The slots of a map, by key. Nothing but check() and fault() may be called if there is a fault.
@@ -94,24 +102,14 @@ class MapSlots {
   }
 
   // The map must not have the key. Needs an open scope, as erase() does.
-  Result<void> insert(base::ByteSpan key, Encoder value) const {
+  Result<void> insert(Encoder key, Encoder value) const {
     Output out{heap_, heap_.scratch(), false};
-    out.bytes.push_back(std::byte{1});
-    if (!layout_.key_is_pointer) {
-      if (const std::uint32_t type = heap_.table()[layout_.slot_type].fields[1].type;
-          heap_.table()[type].kind == TypeKind::enumeration &&
-          !heap_.scanner().reader().read_target(type, key, false)) {
-        Input in{&heap_, key.data(), false, 0};
-        return unlisted_enumerator(heap_.table()[type].name,
-                                   std::to_string(take_number(in, key.size())));
-      }
-      out.bytes.insert(out.bytes.end(), key.begin(), key.end());
-    } else if (layout_.key_is_text) {
-      VARVE_TRY(put_utf8(out, Layout::packed, base::as_text(key)));
-    } else {
-      VARVE_TRY(put_content(out, Layout::slotted, key));
+    const std::array parts{key, value};
+    if (auto encoded = encode_slot_of(out, &parts); !encoded) {
+      return with_value_path(
+          std::move(encoded).error(), heap_,
+          {place_.spot, place_.type, "", Encoder{&parts, encode_slot_of}, layout_.slot_type});
     }
-    VARVE_TRY(value.encode(out, value.value));
     if (image_ == nullptr) {
       return Container(heap_, place_).splice(0, 0, out.bytes);
     }
@@ -154,13 +152,7 @@ class MapSlots {
   }
   bool has(std::size_t slot) const { return slot * layout_.slot_bytes < image_->bytes.size(); }
   // The map must have an allocation.
-  MapIndex& index() const {
-    Image& image = *image_;
-    if (!image.index) {
-      image.index = std::make_unique<MapIndex>(heap_.images(), image.bytes.slots(), layout_);
-    }
-    return *image.index;
-  }
+  MapIndex& index() const { return heap_.index_of(*image_, layout_); }
 
   Heap& heap_;
   ValuePlace place_;
@@ -181,12 +173,35 @@ void shift_walks(Heap& heap, const ValuePlace& place, std::size_t index, std::si
   }
 }
 
-Result<void> check_text(const Heap& heap, std::string_view text) {
-  return base::is_utf8(text) ? Result<void>()
-                             : fail(ErrorCode::invalid_argument, "text",
-                                    "a string must be UTF-8; store other bytes in a vector of "
-                                    "std::uint8_t",
-                                    heap.path());
+// Replaces the value at `place`, and all that it owns. The old allocations stay readable for the
+// views of an iteration.
+Result<void> overwrite(Heap& heap, const ValuePlace& place, Encoder value) {
+  Output out{heap, heap.scratch(), place.packed};
+  const base::ByteSpan old = bytes_of(heap, place);
+  VARVE_ASSIGN(const bool owned, heap.encode_over(place.type, old, value, out));
+  if (owned && std::ranges::equal(old, out.bytes)) {
+    return {};
+  }
+  return splice_within(heap, place.spot, old.size(), out.bytes, place.smalls);
+}
+
+// The same by differences; see merge.cpp.
+Result<void> merge_at(Heap& heap, const ValuePlace& place, Encoder value) {
+  Output out{heap, heap.scratch(), place.packed};
+  const base::ByteSpan old = bytes_of(heap, place);
+  const bool owns = heap.scanner().owns(place.type);
+  if (!owns) {
+    VARVE_TRY(value.encode(out, value.value));
+    if (old.size() <= Images::k_max_short_bytes && base::as_text(old) != base::as_text(out.bytes)) {
+      return splice_within(heap, place.spot, old.size(), out.bytes, place.smalls);
+    }
+  }
+  heap.note_set(place.spot.id, place.spot.offset, old.size(), place.type, place.packed);
+  if (owns) {
+    Former former = former_of(heap, old, place.packed);
+    VARVE_TRY(value.merge(out, former, place.type, value.value));
+  }
+  return patch_value(heap, place, old, out.bytes);
 }
 
 }  // namespace
@@ -205,7 +220,7 @@ Result<void> put_utf8(Output& out, Layout layout, std::string_view text) {
 }
 
 std::unexpected<Error> unlisted_enumerator(std::string_view enum_name, const std::string& number) {
-  return fail(ErrorCode::invalid_argument, "enum",
+  return fail(ErrorCode::invalid_argument, k_invalid_enum,
               "the value " + number + " of the enum " + std::string(enum_name) +
                   " is not listed in VARVE_KLADDE_ENUM");
 }
@@ -261,6 +276,20 @@ Location element_of(const Location& vector, std::size_t index) {
   return element_at(vector, elements, index, *offset);
 }
 
+Location target_of(const Location& pointer) {
+  ValuePlace place;
+  if (const char* fault = locate(pointer, place)) {
+    return faulty(pointer, fault);
+  }
+  Heap& heap = *pointer.heap;
+  Input in{&heap, place.bytes, place.packed, 0};
+  const auto id = static_cast<Id>(take_number(in, sizeof(Id)));
+  const std::uint32_t type = heap.table()[place.type].references.front();
+  const Image* const image = heap.find(id);
+  return image != nullptr ? Location{&heap, id, 0, type, type, image->generation}
+                          : faulty(pointer, "the pointer is null");
+}
+
 Location entry_of(const Location& map, std::span<const std::byte> key) {
   const MapSlots slots(map);
   if (slots.fault() != nullptr) {
@@ -309,14 +338,18 @@ Result<std::size_t> count_of(const Location& container, Counted what) {
 Result<void> assign(const Location& location, Encoder value) {
   Heap& heap = *location.heap;
   VARVE_ASSIGN(const ValuePlace place, place_of(location));
-  Scope scope(heap);
-  Output out{heap, heap.scratch(), place.packed};
-  const base::ByteSpan old = bytes_of(heap, place);
-  VARVE_ASSIGN(const bool owned, heap.encode_over(place.type, old, value, out));
-  if (!owned || !std::ranges::equal(old, out.bytes)) {
-    VARVE_TRY(splice_within(heap, place.spot, old.size(), out.bytes, place.smalls));
+  Result<void> done;
+  {
+    Scope scope(heap);
+    done = value.merge != nullptr && heap.walks().empty() ? merge_at(heap, place, value)
+                                                          : overwrite(heap, place, value);
+    if (done) {
+      return scope.commit();
+    }
   }
-  return scope.commit();
+  // Only now has the rollback made the stored value complete again.
+  return with_value_path(std::move(done).error(), heap,
+                         {place.spot, place.type, "", value, place.type});
 }
 
 Result<void> insert_element(const Location& vector, std::optional<std::size_t> index,
@@ -332,7 +365,11 @@ Result<void> insert_element(const Location& vector, std::optional<std::size_t> i
   Scope scope(heap);
   shift_walks(heap, place, index.value_or(SIZE_MAX), 0, 1);
   Output out{heap, heap.scratch(), elements.packed()};
-  VARVE_TRY(value.encode(out, value.value));
+  if (auto encoded = value.encode(out, value.value); !encoded) {
+    const std::string step = "/" + std::to_string(index ? *index : elements.count());
+    return with_value_path(std::move(encoded).error(), heap,
+                           {place.spot, place.type, step, value, elements.element()});
+  }
   if (*offset < end) {
     elements.invalidate();
   }
@@ -373,7 +410,7 @@ Result<void> replace_text(const Location& text, std::optional<std::size_t> offse
                           std::size_t length, std::string_view replacement) {
   Heap& heap = *text.heap;
   VARVE_ASSIGN(ValuePlace place, place_of(text));
-  const Container characters(heap, std::move(place));
+  const Container characters(heap, place);
   const std::size_t size = characters.size_bytes();
   const std::size_t from = offset.value_or(size);
   if (from > size || length > size - from) {
@@ -385,20 +422,22 @@ Result<void> replace_text(const Location& text, std::optional<std::size_t> offse
   if (splits(from) || splits(from + length)) {
     return misuse(heap, "the range splits a character");
   }
-  VARVE_TRY(check_text(heap, replacement));
+  if (auto valid = check_text(heap, replacement); !valid) {
+    return with_value_path(std::move(valid).error(), heap, {place.spot, place.type});
+  }
   Scope scope(heap);
   VARVE_TRY(characters.splice(from, length, base::as_bytes(replacement)));
   return scope.commit();
 }
 
-Result<void> put_entry(const Location& map, std::span<const std::byte> key, Encoder value) {
+Result<void> put_entry(const Location& map, const KeyView& key, Encoder value) {
   const MapSlots slots(map);
   VARVE_TRY(slots.check());
-  if (const auto slot = slots.find(key)) {
+  if (const auto slot = slots.find(key.bytes)) {
     return assign(slots.value_in(*slot), value);
   }
   Scope scope(*map.heap);
-  VARVE_TRY(slots.insert(key, value));
+  VARVE_TRY(slots.insert(key.encoder, value));
   return scope.commit();
 }
 

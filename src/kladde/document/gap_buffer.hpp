@@ -29,19 +29,20 @@ class GapBuffer {
     }
     return std::span(stored_).subspan(gap_bytes_);
   }
-  // For a map, which is never cut between elements and so has no gap.
+  // For a map, which has no gap except during a Patch.
   const LargeVector<std::byte>& slots() const { return stored_; }
 
   // Returns the bytes that a splice would remove. That splice then cannot throw.
   base::ByteSpan prepare_splice(std::size_t offset, std::size_t removed, std::size_t inserted);
   void splice(std::size_t offset, std::size_t removed, base::ByteSpan inserted, Cut cut);
+  // Cannot throw.
+  void close_gap();
 
  private:
   std::size_t position_of(std::size_t offset) const {
     return offset < gap_offset_ ? offset : offset + gap_bytes_;
   }
   void move_gap(std::size_t offset);
-  void close_gap();
   // Moves all stored bytes from one position on to another.
   void move_tail(std::size_t source, std::size_t target);
 

@@ -64,10 +64,11 @@ Heap::Heap(io::FileSystem& files, std::string path, TypeTable table, const Store
     if (type.kind == TypeKind::pointer && scanner_.slot_bytes(type.references.front()) != 0) {
       const std::uint32_t slot = table_[type.references.front()].references.front();
       const std::vector<TypeField>& fields = table_[slot].fields;
-      const Type& key = table_[fields[1].type];
-      const bool points = key.kind == TypeKind::pointer;
-      const bool is_text = points && table_[key.references.front()].kind == TypeKind::packed;
-      layout = {sizes_[slot], sizes_[fields[1].type], points, is_text, slot, fields[2].type};
+      const bool points = table_[fields[1].type].kind == TypeKind::pointer;
+      layout = {sizes_[slot], sizes_[fields[1].type], points, slot, fields[2].type};
+      if (!points) {
+        layout.key_strings = scanner_.pointer_offsets(fields[1].type);
+      }
     }
   }
   if (options.read_only) {
@@ -171,6 +172,29 @@ void Heap::free(Id id) {
   charge_bytes_ -= size + k_allocation_charge_bytes;
 }
 
+Result<void> Heap::refill(Id id, base::ByteSpan bytes) {
+  vacant_begin_ = edits_.size();
+  free(id);
+  vacant_end_ = edits_.size();
+  VARVE_TRY(create(bytes));
+  vacant_end_ = 0;
+  return {};
+}
+
+Image& Heap::begin_patch(Id id) {
+  Image& image = *find(id);
+  log(EditKind::reindex, id, 0, {}, {});
+  return image;
+}
+
+void Heap::note_set(Id id, std::size_t offset, std::size_t length, std::uint32_t type,
+                    bool packed) {
+  log(EditKind::set, id, offset, {}, {});
+  edits_.back().removed = static_cast<std::uint32_t>(length);
+  edits_.back().inserted = type;
+  edits_.back().indexed = packed ? 1 : 0;
+}
+
 Result<void> Heap::splice(Id id, std::size_t offset, std::size_t removed, base::ByteSpan inserted,
                           Cut cut) {
   Image& image = *find(id);
@@ -194,7 +218,8 @@ Result<void> Heap::splice(Id id, std::size_t offset, std::size_t removed, base::
   return {};
 }
 
-void Heap::release(std::uint32_t type, bool packed, base::ByteSpan value) {
+template <class Visit>
+void Heap::for_each_owned(std::uint32_t type, bool packed, base::ByteSpan value, Visit visit) {
   if (!scanner_.owns(type)) {
     return;
   }
@@ -206,8 +231,12 @@ void Heap::release(std::uint32_t type, bool packed, base::ByteSpan value) {
     if (scanner_.owns(next.type)) {
       scanner_.scan(next.type, false, bytes(next.target), owned_);
     }
-    free(next.target);
+    visit(next.target);
   }
+}
+
+void Heap::release(std::uint32_t type, bool packed, base::ByteSpan value) {
+  for_each_owned(type, packed, value, [this](Id id) { free(id); });
 }
 
 Result<bool> Heap::encode_over(std::uint32_t type, base::ByteSpan old, Encoder value, Output& out) {
@@ -378,7 +407,7 @@ void Heap::shrink_file(std::uint64_t min_peak_bytes, std::uint64_t max_work) {
 Result<void> Heap::close() {
   VARVE_ASSIGN(Store * store, idle_store());
   shrink_file(k_min_drained_bytes_on_close, UINT64_MAX);
-  return store->close();
+  return StoreCore::of(*store).close(StoreCore::DeadJournal::cut);
 }
 
 Result<void> Heap::commit() {
@@ -408,7 +437,13 @@ void Heap::undo(const Edit& edit) {
       images_.remove(edit.id);
       break;
     case EditKind::reindex:
-      find(edit.id)->index.reset();
+      find(edit.id)->forget_positions();
+      find(edit.id)->bytes.close_gap();
+      break;
+    case EditKind::set:
+      for_each_owned(edit.inserted, edit.indexed != 0,
+                     images_.bytes_from(edit.id, edit.offset).first(edit.removed),
+                     [this](Id id) { invalidated_bytes(id); });
       break;
     case EditKind::vacate:
     case EditKind::free:

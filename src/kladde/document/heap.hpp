@@ -27,6 +27,18 @@ namespace varve::kladde::detail {
 // pay for the work.
 inline constexpr std::size_t k_drained_ratio = 4;
 
+// A value that this process has just written to a new file. Opening that file takes the value from
+// here, instead of loading it.
+struct WrittenValue {
+  HeapPointer heap;  // without a store; null if no file was written
+  io::FileIdentity file = {};
+  std::uint64_t epoch = 0;
+  Roots roots = {};
+};
+
+// What a replacement does with the old file; see earlier_file.hpp.
+enum class OldFile : std::uint8_t { kept, dropped, purged };
+
 class Heap {
  public:
   // `table` must break no rule. Without a store the heap can build a value but not commit it.
@@ -34,11 +46,12 @@ class Heap {
        std::unique_ptr<Store> store);
 
   // The calls on whole files, in heap_load.cpp and heap_file.cpp.
-  // Reads and validates all that the root reaches.
-  Result<void> load();
-  Result<void> write_new_file(const TypeTable& schema, Encoder initial);
+  // Reads and validates all that the root reaches, unless the store has exactly `written`.
+  Result<void> load(WrittenValue written);
+  static Result<WrittenValue> write_new_file(HeapPointer fresh, const TypeTable& schema,
+                                             Encoder initial);
   // Replaces the file by one with this type and value, and closes the heap.
-  Result<void> migrate(const TypeTable& schema, Encoder value);
+  Result<WrittenValue> migrate(TypeTable schema, Encoder value, OldFile old_file);
   // A heap without a store that has this type and value. Its root has the same id as this one's.
   Result<HeapPointer> in_memory(const TypeTable& table, Encoder value) const;
   // Makes this heap, from in_memory(), the value of the file that `source` has open for reading.
@@ -46,6 +59,9 @@ class Heap {
   // A hash of a value of that type. Equal values have equal hashes.
   Result<base::Sha256> digest_of(const TypeTable& schema, Encoder value) const;
   bool sorts_maps() const { return sorts_maps_; }
+  // An empty heap of the same types that has no store, and encodes invalid values too.
+  HeapPointer lenient_heap() const;
+  bool is_lenient() const { return is_lenient_; }
   Result<void> purge();
   Result<void> close();
   // See Document::refresh(); in replica.cpp.
@@ -85,6 +101,14 @@ class Heap {
   base::ByteSpan bytes(Id id) const { return images_.bytes(id); }
   // Makes references into the allocation stale.
   void invalidate(Image& image) { images_.invalidate(image); }
+  base::ByteSpan invalidated_bytes(Id id) { return images_.invalidated_bytes(id); }
+  // Builds the index if the map has none.
+  MapIndex& index_of(Image& map, const SlotLayout& layout) const {
+    if (!map.index) {
+      map.index = std::make_unique<MapIndex>(images_, map.bytes.slots(), layout);
+    }
+    return *map.index;
+  }
 
   // Changes; they need an open scope. `inserted` must not point into the image.
   Result<Id> create(base::ByteSpan bytes);
@@ -93,6 +117,14 @@ class Heap {
   // Fails if the value, with so many bytes more, exceeds the memory limit.
   Result<void> check_charge(std::uint64_t more_bytes = 0) const;
   void free(Id id);
+  // Gives an allocation other bytes, and keeps those that it owns.
+  Result<void> refill(Id id, base::ByteSpan bytes);
+  // Precedes splices that may leave the gap inside an element, or move a map's keys. A rollback
+  // repairs both, and until then the caller does.
+  Image& begin_patch(Id id);
+  // Precedes a set() by differences of the value at this place. Even if nothing differs, the commit
+  // then fails where a change would, and a rollback makes the references into the value stale.
+  void note_set(Id id, std::size_t offset, std::size_t length, std::uint32_t type, bool packed);
   Result<void> splice(Id id, std::size_t offset, std::size_t removed, base::ByteSpan inserted,
                       Cut cut = Cut::anywhere);
   // Removes the dead slots of a map, if it has any.
@@ -133,7 +165,8 @@ class Heap {
     // These change nothing in the store.
     unindex,  // `offset` is the slot
     vacate,   // a free whose id was taken over
-    reindex,  // the slots of a map have moved
+    reindex,  // the slots of a map, or the elements of a vector, may have moved
+    set,      // see note_set(); `removed` is the length, `inserted` the type, `indexed` packed
     walk,     // `id` is the walk's serial number and `offset` its former position
   };
   struct Edit {
@@ -160,6 +193,9 @@ class Heap {
            base::ByteSpan inserted);
   void add_image(Id id, base::ByteSpan bytes);
   void undo(const Edit& edit);
+  // Calls visit(id) for each allocation that the value owns, after it has read that allocation.
+  template <class Visit>
+  void for_each_owned(std::uint32_t type, bool packed, base::ByteSpan value, Visit visit);
   void make_transaction();
   // Makes the logged changes final in memory.
   void forget_edits() noexcept;
@@ -173,8 +209,9 @@ class Heap {
   Result<Roots> build(const TypeTable& schema, Encoder value);
   Result<void> drop_dead_slots();
   Result<std::vector<Id>> foreign_ids() const;
-  Result<std::uint64_t> replace_file(const Images& images, const std::vector<Id>& carried,
-                                     const Roots& roots);
+  Result<WrittenValue> replace_file(const Images& images, const std::vector<Id>& carried,
+                                    const Roots& roots, OldFile old_file);
+  Result<bool> take_written(WrittenValue& written);
 
   io::FileSystem& files_;
   std::string path_;
@@ -202,11 +239,12 @@ class Heap {
   base::Bytes logged_;
   std::vector<Loan> loans_;
   base::Bytes scratch_;
-  std::vector<PointerUse> owned_;  // release()'s stack
+  std::vector<PointerUse> owned_;  // for_each_owned()'s stack
   std::vector<Id> spare_ids_;      // taken from the store by a transaction that was rolled back
   Id last_id_ = 0;                 // without a store
   std::vector<Id> reserved_ids_;   // without a store: not handed out; ascending
   bool sorts_maps_ = false;
+  bool is_lenient_ = false;
   Transaction transaction_;
   std::unique_ptr<Replica> replica_;  // from the first change that refresh() applies
   bool must_reload_ = false;          // a refresh has failed
@@ -216,24 +254,45 @@ class Heap {
 // The calls that open a heap, in heap_open.cpp.
 
 inline constexpr const char* k_schema_mismatch = "schema-mismatch";
+inline constexpr const char* k_unknown_version = "unknown-version";
 
 // The fingerprint in the governing header; nullopt without one, which opening the store reports.
 // Fails if the only header that names a root is corrupt.
 Result<std::optional<Fingerprint>> root_type_in(io::FileSystem& files, const std::string& path);
-Result<std::unique_ptr<Store>> open_document_store(io::FileSystem& files, const std::string& path,
-                                                   const StoreOptions& options);
+// `accept` may refuse the store before a byte of it has changed.
+Result<std::unique_ptr<Store>> open_document_store(
+    io::FileSystem& files, const std::string& path, const StoreOptions& options,
+    const std::function<Result<void>(Store&)>& accept = nullptr);
+// Writes no file if there is one, or if another process creates it first.
+Result<WrittenValue> create_missing_file(io::FileSystem& files, const std::string& path,
+                                         const TypeTable& table, Encoder initial,
+                                         const StoreOptions& options);
 // As Heap::stored_schema().
 Result<TypeTable> schema_in(Store& store, const StoreOptions& options, const std::string& path);
 // Opens the store read-only, whatever the options say, and so changes no byte.
 Result<std::unique_ptr<Store>> peek_at(io::FileSystem& files, const std::string& path,
                                        StoreOptions options);
-// Opens the store, and loads its value as the type that `choose` returns for it.
+// Opens the store, and loads its value as the type that `choose` returns for it. If `choose` fails,
+// no byte has changed.
 using ChooseType = std::function<Result<TypeTable>(Store& store)>;
 Result<HeapPointer> load_heap(io::FileSystem& files, const std::string& path,
-                              const StoreOptions& options, const ChooseType& choose);
+                              const StoreOptions& options, const ChooseType& choose,
+                              WrittenValue written);
+// The same. If a writer cannot open the store, as when it is locked, but `choose` refuses it when
+// it is opened for reading, that refusal is the error: waiting for the lock would not help.
+Result<HeapPointer> load_heap_or_explain(io::FileSystem& files, const std::string& path,
+                                         const StoreOptions& options, const ChooseType& choose,
+                                         WrittenValue written);
 // As open_heap(), but refuses another type without reading the descriptors to name the difference.
 Result<HeapPointer> probe_heap(io::FileSystem& files, const std::string& path,
-                               const TypeTable& table, const StoreOptions& options);
+                               const TypeTable& table, const StoreOptions& options,
+                               WrittenValue written = {});
+// As open_heap().
+Result<HeapPointer> open_written_heap(io::FileSystem& files, const std::string& path,
+                                      const TypeTable& table, const StoreOptions& options,
+                                      WrittenValue written);
+// Whether the file's header can be read, and names the fingerprint of `table`.
+bool has_root_type(io::FileSystem& files, const std::string& path, const TypeTable& table);
 // Makes a refusal by probe_heap() name how `stored` differs from `table`.
 Error with_difference(Error refusal, const TypeTable& stored, const TypeTable& table);
 // The descriptors of a file; empty if they cannot be read.

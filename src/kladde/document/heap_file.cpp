@@ -2,32 +2,33 @@
 // A document's file as a whole: creating, reloading and replacing it.
 //
 // A migration and a purge replace the file in the same steps, under the old file's lock:
-// 1. Write every allocation into a new store under a staging name, and fold and close it.
+// 1. Write every allocation into a new store under a staging name.
 // 2. Load it, which verifies every page.
-// 3. Rename it over the old file, and sync the directory.
+// 3. Delete the previous earlier file, and perhaps keep the old file as the next one.
+// 4. Rename it over the old file, and sync the directory.
 // A crash leaves the old or the new file, and perhaps the staging file, which the next run reuses.
 #include <algorithm>
-#include <array>
 #include <cerrno>
-#include <numeric>
+#include <tuple>
 
 #include "base/assert.hpp"
 #include "base/ensure.hpp"
 #include "engine/files/replace_file.hpp"
+#include "io/access.hpp"
 #include "io/take_after.hpp"
+#include "kladde/document/earlier_file.hpp"
 #include "kladde/document/heap.hpp"
+#include "kladde/document/types/versions.hpp"
+#include "kladde/document/value_path.hpp"
+#include "kladde/write/new_file.hpp"
 #include "kladde/write/store_core.hpp"
 
 namespace varve::kladde::detail {
 
 namespace {
 
-// Of one transaction into a replacement.
-constexpr std::uint64_t k_copy_bytes = std::uint64_t{256} << 10;
-
-// A locked staging file that is a store with this header and no allocations.
-Result<io::StagedFile> stage_store(io::Directory& directory, const std::string& name,
-                                   const Header& header) {
+// A locked, empty staging file.
+Result<io::StagedFile> stage_store(io::Directory& directory, const std::string& name) {
   auto taken = io::StagedFile::take_up(directory, "." + name + ".new");
   if (!taken && taken.error().code == ErrorCode::locked) {
     return fail(ErrorCode::locked, "locked", "another process is creating the file; try again",
@@ -35,46 +36,28 @@ Result<io::StagedFile> stage_store(io::Directory& directory, const std::string& 
   }
   VARVE_ASSIGN(auto staged, std::move(taken));
   VARVE_TRY(staged.file().truncate(0));
-  std::array<std::byte, k_slot_count * k_page_bytes> slots{};
-  encode_slot(std::span(slots).first<k_page_bytes>(), header, std::array{std::byte{0}});
-  VARVE_TRY(staged.file().write_at(slots, 0));
   return staged;
 }
 
-// Writes allocations into a store in transactions of bounded size.
-class StoreFiller {
- public:
-  StoreFiller(Store& store, std::uint64_t max_memory_bytes)
-      : store_(store),
-        step_bytes_(std::clamp<std::uint64_t>(max_memory_bytes / 16, 1, k_copy_bytes)) {}
-
-  Result<void> add(Id id, base::ByteSpan bytes) {
-    constexpr std::size_t k_record_bytes = 16;  // about, without the payload
-    std::size_t done = 0;
-    do {
-      const auto part = bytes.subspan(done, std::min(bytes.size() - done, step_bytes_));
-      transaction_.write(id, static_cast<std::uint32_t>(done), part);
-      done += part.size();
-      pending_bytes_ += part.size() + k_record_bytes;
-      if (pending_bytes_ >= step_bytes_) {
-        VARVE_TRY(commit());
-      }
-    } while (done < bytes.size());
-    return {};
+// Fails unless `file` verifies, and is at `epoch`.
+Result<void> read_back(const io::File& file, std::uint64_t epoch, const StoreOptions& options) {
+  const auto world = load_world(file, load_request_for(options), Policy::strict(file.path()));
+  if (!world && world.error().code != ErrorCode::damaged) {
+    return std::unexpected(world.error());
   }
-  Result<void> commit() {
-    VARVE_TRY(store_.commit(transaction_));
-    transaction_.clear();
-    pending_bytes_ = 0;
-    return {};
+  if (!world || !*world || (*world)->header.epoch != epoch) {
+    return model::reads_back_wrong(file.path());
   }
+  return {};
+}
 
- private:
-  Store& store_;
-  std::size_t step_bytes_;
-  Transaction transaction_;
-  std::size_t pending_bytes_ = 0;
-};
+Result<WrittenValue> create_file(io::FileSystem& files, const std::string& path,
+                                 const TypeTable& table, Encoder initial,
+                                 const StoreOptions& options) {
+  VARVE_TRY(encode_type_table(table));  // refuses a type that cannot be stored
+  return Heap::write_new_file(HeapPointer(new Heap(files, path, table, options, nullptr)), table,
+                              initial);
+}
 
 }  // namespace
 
@@ -82,45 +65,37 @@ class StoreFiller {
 Result<Roots> Heap::build(const TypeTable& schema, Encoder value) {
   base::Bytes encoded;
   Output out{*this, encoded, !is_fixed(0)};
-  VARVE_TRY(value.encode(out, value.value));
+  if (auto done = value.encode(out, value.value); !done) {
+    return with_value_path(std::move(done).error(), *this, {.spot = {}, .encoder = value});
+  }
   Roots roots;
   roots.root_fingerprint = type_fingerprint(schema);
   VARVE_ASSIGN(roots.root_allocation, create(encoded));
   VARVE_TRY(check_charge());
   VARVE_ASSIGN(const base::Bytes descriptors, encode_type_table(schema));
+  if (descriptors.size() > options_.max_memory_bytes) {
+    return fail(ErrorCode::limit, word::limit, "the schema exceeds the memory limit", path_);
+  }
   VARVE_ASSIGN(roots.schema_table, create(descriptors));
   return roots;
 }
 
-// The file is a header that names the roots and a journal of one transaction, published by rename.
-Result<void> Heap::write_new_file(const TypeTable& schema, Encoder initial) {
-  VARVE_TRY(io::refuse_existing(files_, path_));
-  VARVE_ASSIGN(const Roots roots, build(schema, initial));
-  Header header;
-  header.root_fingerprint = roots.root_fingerprint;
-  header.root_allocation = roots.root_allocation;
-  header.schema_table = roots.schema_table;
-  TransactionBody body;
-  for (const Id id : images_.ids()) {
-    Record record;
-    record.kind = RecordKind::write;
-    record.id = id;
-    body.add(record, bytes(id));
-  }
-  if (body.broken || body.bytes.size() > options_.max_memory_bytes) {
-    return fail(ErrorCode::limit, word::limit,
-                "the initial value exceeds the memory limit or 2^32-1 bytes", path_);
-  }
-  const io::SplitPath split = io::split_path(path_);
-  VARVE_ASSIGN(const auto directory, files_.open_directory(split.parent));
-  VARVE_ASSIGN(auto staged, stage_store(*directory, split.name, header));
-  JournalWriter journal;
-  journal.begin(header.epoch + 1, header.journal_pointer);
-  std::vector<PageNumber> pages(journal.pages_needed(body.bytes.size()));
-  std::iota(pages.begin(), pages.end(), header.journal_pointer + 1);
-  std::vector<Extent> extents;
-  VARVE_TRY(journal.append(staged.file(), body.bytes, pages, extents));
-  return staged.publish(split.name, io::Replace::no_under_lock);
+Result<WrittenValue> Heap::write_new_file(HeapPointer fresh, const TypeTable& schema,
+                                          Encoder initial) {
+  Heap& heap = *fresh;
+  VARVE_TRY(io::refuse_existing(heap.files_, heap.path_));
+  WrittenValue written{std::move(fresh)};
+  VARVE_ASSIGN(written.roots, heap.build(schema, initial));
+  const io::SplitPath split = io::split_path(heap.path_);
+  VARVE_ASSIGN(const auto directory, heap.files_.open_directory(split.parent));
+  VARVE_ASSIGN(auto staged, stage_store(*directory, split.name));
+  const std::vector<Id> ids = heap.images_.ids();
+  VARVE_ASSERT(std::ranges::is_sorted(ids));
+  const NewFileContent content{ids, [&](Id id) { return heap.bytes(id); }, written.roots};
+  VARVE_ASSIGN(written.epoch, write_new_store(staged.file(), Header(), content, heap.options_));
+  VARVE_ASSIGN(written.file, staged.file().identity());
+  VARVE_TRY(staged.publish(split.name, io::Replace::no_under_lock));
+  return written;
 }
 
 // The allocations that are no part of the value, ascending. Fails unless the file may be replaced.
@@ -137,58 +112,53 @@ Result<std::vector<Id>> Heap::foreign_ids() const {
   return ids;
 }
 
-// `carried` are copied from the old file. Returns the epoch of the new one.
-Result<std::uint64_t> Heap::replace_file(const Images& images, const std::vector<Id>& carried,
-                                         const Roots& roots) {
-  const StoreCore& old = StoreCore::of(*store_);
-  const io::SplitPath split = io::split_path(path_);
+// `carried` are copied from the old file. The result has no heap.
+Result<WrittenValue> Heap::replace_file(const Images& images, const std::vector<Id>& carried,
+                                        const Roots& roots, OldFile old_file) {
+  StoreCore& old = StoreCore::of(*store_);
+  const io::SplitPath split = io::split_path(io::resolve_last_component(files_, path_));
   VARVE_ASSIGN(const auto directory, files_.open_directory(split.parent));
   VARVE_ASSIGN(const io::FileIdentity named, directory->identity_of(split.name));
   VARVE_ASSIGN(const io::FileIdentity opened, old.file->identity());
   if (!named.same_object(opened)) {
     return fail(ErrorCode::invalid_argument, "path",
-                "the path is a symbolic link or names another file by now; open the document by "
-                "the file's own path",
-                path_);
+                "the path names another file by now; open the document again", path_);
   }
   Header header;
   header.format_version = old.header.format_version;
   // The next epoch that belongs in slot 0. A backup then sees that the file has not gone back.
   header.epoch = (old.header.epoch | 1) + 1;
-  VARVE_ASSIGN(auto staged, stage_store(*directory, split.name, header));
+  VARVE_ASSIGN(auto staged, stage_store(*directory, split.name));
   VARVE_TRY(io::take_after(staged.file(), *directory, split.name, io::MadeFor::writing));
-  VARVE_TRY(staged.file().unlock());
-  const std::string staged_path = split.parent + "/" + staged.name();
-  std::uint64_t epoch = 0;
+  // Without its descriptors, a document only lacks one sign about the earlier file.
+  const TypeTable stored = stored_schema().value_or(TypeTable());
+  WrittenValue written{.heap = nullptr, .roots = roots};
+  VARVE_ASSIGN(written.file, staged.file().identity());
   const auto build = [&]() -> Result<void> {
-    VARVE_ASSIGN(const auto store, Store::open(files_, staged_path, options_));
-    StoreFiller filler(*store, options_.max_memory_bytes);
-    for (const Id id : images.ids()) {
-      VARVE_TRY(filler.add(id, images.bytes(id)));
-    }
+    Images foreign;
     for (const Id id : carried) {
-      base::Bytes content(store_->size(id));
-      VARVE_TRY(store_->read(id, 0, content));
-      VARVE_TRY(filler.add(id, content));
+      VARVE_TRY(store_->read(id, 0, foreign.add(id, store_->size(id))));
     }
-    VARVE_TRY(filler.commit());
-    store->set_roots(roots);
-    VARVE_TRY(store->compact());
-    VARVE_TRY(StoreCore::of(*store).flush_to_both_slots());
-    VARVE_TRY(store->close());
-    epoch = store->status().epoch;
+    std::vector<Id> ids = images.ids();
+    ids.insert(ids.end(), carried.begin(), carried.end());
+    std::ranges::sort(ids);
+    const auto bytes_of = [&](Id id) { return (images.contains(id) ? images : foreign).bytes(id); };
+    VARVE_ASSIGN(written.epoch,
+                 write_new_store(staged.file(), header, {ids, bytes_of, roots}, options_));
     return {};
   };
   const auto verify = [&]() -> Result<void> {
-    const auto world =
-        load_world(staged.file(), load_request_for(options_), Policy::strict(staged_path));
-    if (!world && world.error().code != ErrorCode::damaged) {
-      return std::unexpected(world.error());
+    VARVE_TRY(read_back(staged.file(), written.epoch, options_));
+    // A purge promises that the erased values are gone, but a conversion must let the program
+    // start.
+    if (auto removed = remove_earlier_file(*directory, split.name, stored);
+        !removed && old_file == OldFile::purged) {
+      return removed;
     }
-    if (!world || !*world || (*world)->header.epoch != epoch) {
-      return model::reads_back_wrong(staged_path);
+    if (old_file == OldFile::kept) {
+      std::ignore = keep_earlier_file(*directory, split.name, *old.file);
     }
-    StoreCore::of(*store_).poisoned = true;  // from here on, its file may have lost its name
+    old.poisoned = true;  // from here on, its file may have lost its name
     return {};
   };
   auto replaced = model::replace_file(staged, split.name, io::Replace::yes, build, verify);
@@ -198,20 +168,32 @@ Result<std::uint64_t> Heap::replace_file(const Images& images, const std::vector
         "the file is a mount point, so it cannot be replaced; mount its directory instead";
   }
   VARVE_TRY(replaced);
-  return epoch;
+  return written;
 }
 
-Result<void> Heap::migrate(const TypeTable& schema, Encoder value) {
+Result<WrittenValue> Heap::migrate(TypeTable schema, Encoder value, OldFile old_file) {
   VARVE_ASSIGN(std::vector<Id> carried, foreign_ids());
   std::erase(carried, store_->roots().schema_table);
-  Heap fresh(files_, path_, schema, options_, nullptr);
-  fresh.reserved_ids_ = carried;
-  VARVE_ASSIGN(Roots roots, fresh.build(schema, value));
+  if (old_file == OldFile::kept) {
+    if (const auto mark = earlier_mark_of(*StoreCore::of(*store_).file)) {
+      schema = with_mark(std::move(schema), *mark);
+    }
+  }
+  HeapPointer fresh(new Heap(files_, path_, schema, options_, nullptr));
+  fresh->reserved_ids_ = carried;
+  VARVE_ASSIGN(Roots roots, fresh->build(schema, value));
   if (std::ranges::binary_search(carried, store_->roots().consolidator_state)) {
     roots.consolidator_state = store_->roots().consolidator_state;
   }
-  VARVE_TRY(replace_file(fresh.images_, carried, roots));
-  return {};
+  VARVE_ASSIGN(WrittenValue written, replace_file(fresh->images_, carried, roots, old_file));
+  written.heap = std::move(fresh);
+  return written;
+}
+
+HeapPointer Heap::lenient_heap() const {
+  HeapPointer fresh(new Heap(files_, path_, declared_, options_, nullptr));
+  fresh->is_lenient_ = true;
+  return fresh;
 }
 
 Result<HeapPointer> Heap::in_memory(const TypeTable& table, Encoder value) const {
@@ -221,7 +203,9 @@ Result<HeapPointer> Heap::in_memory(const TypeTable& table, Encoder value) const
   fresh->reserved_ids_ = {root_};
   base::Bytes encoded;
   Output out{*fresh, encoded, !fresh->is_fixed(0)};
-  VARVE_TRY(value.encode(out, value.value));
+  if (auto done = value.encode(out, value.value); !done) {
+    return with_value_path(std::move(done).error(), *fresh, {.spot = {}, .encoder = value});
+  }
   fresh->add_image(root_, encoded);
   VARVE_TRY(fresh->check_charge());
   return fresh;
@@ -240,8 +224,6 @@ void Heap::stand_in_for(Heap& source) {
   store_ = std::move(source.store_);
   stands_in_ = true;
 }
-
-bool sorts_maps(const Heap& heap) { return heap.sorts_maps(); }
 
 Result<base::Sha256> Heap::digest_of(const TypeTable& schema, Encoder value) const {
   Heap fresh(files_, path_, schema, options_, nullptr);
@@ -296,10 +278,11 @@ Result<void> Heap::purge() {
   }
   const Scope scope(*this);  // undoes the edits unless they are in the new file
   VARVE_TRY(drop_dead_slots());
-  VARVE_ASSIGN(const std::uint64_t epoch, replace_file(images_, carried, store_->roots()));
+  VARVE_ASSIGN(const WrittenValue written,
+               replace_file(images_, carried, store_->roots(), OldFile::purged));
   forget_edits();
   VARVE_ASSIGN(auto store, open_document_store(files_, path_, options_));
-  if (store->status().epoch != epoch) {
+  if (store->status().epoch != written.epoch) {
     return fail(ErrorCode::locked, "locked",
                 "the file was purged, but another writer has changed it since; open it again",
                 path_);
@@ -309,22 +292,25 @@ Result<void> Heap::purge() {
   return {};
 }
 
-Result<void> create_heap(io::FileSystem& files, const std::string& path, const TypeTable& table,
-                         Encoder initial, const StoreOptions& options) {
-  VARVE_TRY(encode_type_table(table));  // refuses a type that cannot be stored
-  return Heap(files, path, table, options, nullptr).write_new_file(table, initial);
+Result<WrittenValue> create_missing_file(io::FileSystem& files, const std::string& path,
+                                         const TypeTable& table, Encoder initial,
+                                         const StoreOptions& options) {
+  if (options.read_only || files.identity_of(path)) {
+    return WrittenValue();
+  }
+  auto created = create_file(files, path, table, initial, options);
+  if (!created && created.error().system_errno == EEXIST && files.identity_of(path)) {
+    return WrittenValue();
+  }
+  return created;
 }
 
-Result<void> create_missing_heap(io::FileSystem& files, const std::string& path,
-                                 const TypeTable& table, Encoder initial,
-                                 const StoreOptions& options) {
-  if (options.read_only || files.identity_of(path)) {
-    return {};
-  }
-  const auto created = create_heap(files, path, table, initial, options);
-  return !created && created.error().system_errno == EEXIST && files.identity_of(path)
-             ? Result<void>()
-             : created;
+Result<HeapPointer> create_heap(io::FileSystem& files, const std::string& path,
+                                const TypeTable& table, Encoder initial, Creation creation,
+                                const StoreOptions& options) {
+  const auto create = creation == Creation::exclusive ? create_file : create_missing_file;
+  VARVE_ASSIGN(WrittenValue written, create(files, path, table, initial, options));
+  return open_written_heap(files, path, table, options, std::move(written));
 }
 
 Result<void> Heap::reload() {

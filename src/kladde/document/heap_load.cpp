@@ -7,6 +7,7 @@
 #include "kladde/document/heap.hpp"
 #include "kladde/state/id_order.hpp"
 #include "kladde/write/store_core.hpp"
+#include "model/repair_advice.hpp"
 
 namespace varve::kladde::detail {
 
@@ -85,14 +86,13 @@ Result<void> Heap::load_all(std::span<const PointerUse> uses, std::vector<Pointe
     // A salvage finds the intact values by the root and the stored types.
     const bool is_walkable =
         store_->exists(root_) && !stored_schema().value_or(TypeTable()).empty();
-    return fail(
-        ErrorCode::damaged, reason,
-        "allocation " + std::to_string(id) + " " + what +
-            (is_walkable
-                 ? "; `varve get --root` shows what can be read, and `varve repair` keeps it"
-                 : "; the root or the types are lost too, so run `varve repair` with --backups "
-                   "DIR"),
-        path_);
+    return fail(ErrorCode::damaged, reason,
+                "allocation " + std::to_string(id) + " " + what +
+                    (is_walkable ? "; `varve get --root` shows what can be read, and `" +
+                                       model::repair_command(path_) + "` keeps it"
+                                 : "; the root or the types are lost too, so run `" +
+                                       model::repair_command(path_) + "` with --backups DIR"),
+                path_);
   };
   StoreCore& core = StoreCore::of(*store_);
   PageOrderCopier copier(core.checked, uses.size());
@@ -129,11 +129,36 @@ Result<void> Heap::load_all(std::span<const PointerUse> uses, std::vector<Pointe
   return {};
 }
 
-Result<void> Heap::load() {
+// Another process may have changed or replaced the file since it was written.
+Result<bool> Heap::take_written(WrittenValue& written) {
+  const StoreCore& core = StoreCore::of(*store_);
+  if (!written.heap || core.header.epoch != written.epoch || core.roots != written.roots ||
+      !core.state.touched().empty()) {
+    return false;
+  }
+  VARVE_ASSIGN(const io::FileIdentity opened, core.file->identity());
+  if (!opened.same_object(written.file)) {
+    return false;
+  }
+  Images& images = written.heap->images_;
+  charge_bytes_ = written.heap->charge_bytes_ - k_allocation_charge_bytes -
+                  images.size(written.roots.schema_table);
+  images.remove(written.roots.schema_table);
+  images_.replace_by(images);
+  return true;
+}
+
+Result<void> Heap::load(WrittenValue written) {
   StoreCore& core = StoreCore::of(*store_);
   const std::size_t count = core.committed.size() + core.settled().touched().size();
-  images_.expect(count);
   root_ = core.roots.root_allocation;
+  VARVE_ASSIGN(const bool is_taken, take_written(written));
+  if (is_taken) {
+    core.unpin();
+    return {};
+  }
+  written.heap.reset();
+  images_.expect(count);
   std::vector<PointerUse> leaves;
   leaves.reserve(count);
   std::vector<PointerUse> level{{root_, 0}};

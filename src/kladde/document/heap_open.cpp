@@ -3,6 +3,7 @@
 // so the type is compared before that.
 #include "base/text_coding.hpp"
 #include "detect/other_store.hpp"
+#include "kladde/document/earlier_file.hpp"
 #include "kladde/document/heap.hpp"
 #include "kladde/document/types/type_match.hpp"
 #include "kladde/write/store_core.hpp"
@@ -54,18 +55,24 @@ Result<std::optional<Fingerprint>> root_type_in(io::FileSystem& files, const std
   if (const Slot& other = slots.slot[1 - *slots.governing];
       header.root_allocation == 0 && other.has_magic && !other.valid()) {
     return fail(ErrorCode::damaged, word::other_slot,
-                "the header that names the root value is corrupt; `varve repair` shows what can "
-                "be recovered",
+                "the header that names the root value is corrupt; `" + model::repair_command(path) +
+                    "` shows what can be recovered",
                 path);
   }
   return header.root_fingerprint;
 }
 
-Result<std::unique_ptr<Store>> open_document_store(io::FileSystem& files, const std::string& path,
-                                                   const StoreOptions& options) {
+Result<std::unique_ptr<Store>> open_document_store(
+    io::FileSystem& files, const std::string& path, const StoreOptions& options,
+    const std::function<Result<void>(Store&)>& accept) {
+  Result<void> accepted;
   // The heap has every byte in memory, so the store's cache serves only loading and flushing.
-  auto store = StoreCore::open(files, path, options,
-                               {.cache_pages = 512, .stay_pinned = true, .short_pauses = true});
+  StoreCore::Use use{.cache_pages = 512, .stay_pinned = true, .short_pauses = true};
+  if (accept) {
+    use.accept = [&](Store& store) { return accepted = accept(store); };
+  }
+  auto store = StoreCore::open(files, path, options, use);
+  VARVE_TRY(accepted);
   if (!store && store.error().code == ErrorCode::damaged) {
     store.error().message += "; " + model::repair_advice(path);
   }
@@ -114,12 +121,17 @@ Error with_difference(Error refusal, const TypeTable& stored, const TypeTable& t
 }
 
 Result<HeapPointer> load_heap(io::FileSystem& files, const std::string& path,
-                              const StoreOptions& options, const ChooseType& choose) {
+                              const StoreOptions& options, const ChooseType& choose,
+                              WrittenValue written) {
   for (unsigned attempt = 1;; ++attempt) {
-    VARVE_ASSIGN(auto store, open_document_store(files, path, options));
-    VARVE_ASSIGN(TypeTable table, choose(*store));
+    TypeTable table;
+    VARVE_ASSIGN(auto store,
+                 open_document_store(files, path, options, [&](Store& opened) -> Result<void> {
+                   VARVE_ASSIGN(table, choose(opened));
+                   return {};
+                 }));
     HeapPointer heap(new Heap(files, path, std::move(table), options, std::move(store)));
-    auto loaded = heap->load();
+    auto loaded = heap->load(std::exchange(written, {}));
     if (loaded) {
       return heap;
     }
@@ -129,8 +141,26 @@ Result<HeapPointer> load_heap(io::FileSystem& files, const std::string& path,
   }
 }
 
+Result<HeapPointer> load_heap_or_explain(io::FileSystem& files, const std::string& path,
+                                         const StoreOptions& options, const ChooseType& choose,
+                                         WrittenValue written) {
+  bool has_chosen = false;
+  const auto choose_once = [&](Store& store) {
+    has_chosen = true;
+    return choose(store);
+  };
+  auto heap = load_heap(files, path, options, choose_once, std::move(written));
+  if (!heap && !has_chosen && !options.read_only) {
+    if (const auto snapshot = peek_at(files, path, options)) {
+      VARVE_TRY(choose(**snapshot));
+    }
+  }
+  return heap;
+}
+
 Result<HeapPointer> probe_heap(io::FileSystem& files, const std::string& path,
-                               const TypeTable& table, const StoreOptions& options) {
+                               const TypeTable& table, const StoreOptions& options,
+                               WrittenValue written) {
   VARVE_TRY(encode_type_table(table));
   const Fingerprint wanted = type_fingerprint(table);
   VARVE_ASSIGN(const auto found, detect::naming_other_store(files, path, detect::Product::documents,
@@ -144,24 +174,31 @@ Result<HeapPointer> probe_heap(io::FileSystem& files, const std::string& path,
     }
     return table;
   };
-  if (needs_names && !options.read_only) {
-    // If the store does not open for reading, opening it for writing says why.
-    if (const auto snapshot = peek_at(files, path, options)) {
-      VARVE_TRY(choose(**snapshot));
-    }
-  }
+  const auto load = needs_names ? load_heap_or_explain : load_heap;
   return detect::naming_other_store(files, path, detect::Product::documents,
-                                    load_heap(files, path, options, choose));
+                                    load(files, path, options, choose, std::move(written)));
+}
+
+bool has_root_type(io::FileSystem& files, const std::string& path, const TypeTable& table) {
+  const auto found = root_type_in(files, path);
+  return found && *found == type_fingerprint(table);
+}
+
+Result<HeapPointer> open_written_heap(io::FileSystem& files, const std::string& path,
+                                      const TypeTable& table, const StoreOptions& options,
+                                      WrittenValue written) {
+  auto heap = probe_heap(files, path, table, options, std::move(written));
+  if (heap || heap.error().reason != k_schema_mismatch) {
+    return heap;
+  }
+  return std::unexpected(with_rollback_advice(
+      with_difference(std::move(heap).error(), readable_schema(files, path, options), table), files,
+      path, [&](const std::string& earlier) { return has_root_type(files, earlier, table); }));
 }
 
 Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
                               const TypeTable& table, const StoreOptions& options) {
-  auto heap = probe_heap(files, path, table, options);
-  if (!heap && heap.error().reason == k_schema_mismatch) {
-    return std::unexpected(
-        with_difference(std::move(heap).error(), readable_schema(files, path, options), table));
-  }
-  return heap;
+  return open_written_heap(files, path, table, options, {});
 }
 
 }  // namespace varve::kladde::detail

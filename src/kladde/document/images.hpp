@@ -20,6 +20,11 @@ namespace varve::kladde::detail {
 
 struct Image {
   explicit Image(std::size_t size) : bytes(size) {}
+  void forget_positions() {
+    index.reset();
+    ends.clear();
+  }
+
   GapBuffer bytes;
   std::uint64_t generation = 0;     // changes when references into it become stale
   std::uint32_t loan = 0;           // its position in Heap::loans_, plus 1
@@ -30,6 +35,8 @@ struct Image {
 // A call that throws has changed nothing.
 class Images {
  public:
+  static constexpr std::size_t k_max_short_bytes = 256;
+
   Images() = default;
   ~Images();
   Images(const Images&) = delete;
@@ -58,6 +65,14 @@ class Images {
   }
   // Makes references into the allocation stale.
   void invalidate(Image& image) { image.generation = ++generations_; }
+  // The same, and then as bytes(). A short allocation has no references into it.
+  base::ByteSpan invalidated_bytes(Id id) {
+    const Handle handle = handle_of(id);
+    if (handle != 0 && !is_short(handle)) {
+      invalidate(*image_of(handle));
+    }
+    return bytes_of(handle);
+  }
   std::vector<Id> ids() const;
 
   // Exchanges all allocations, and makes all references stale. Neither may be pinned or have
@@ -81,7 +96,6 @@ class Images {
   using Handle = std::uint64_t;
   static constexpr std::size_t k_page_ids = 1024;
   static constexpr std::size_t k_block_bytes = std::size_t{64} << 10;
-  static constexpr std::size_t k_max_short_bytes = 256;
   static constexpr std::size_t k_class_bytes = 4;  // short sizes are rounded up to this
   using Page = std::array<Handle, k_page_ids>;
 

@@ -34,6 +34,10 @@ std::uint64_t hash_of_key(base::ByteSpan key) {
   return is_word(key) ? hash_of_word(word_of(key)) : base::xxh3_64(key);
 }
 
+std::uint64_t with_part(std::uint64_t hash, base::ByteSpan part) {
+  return hash_of_word(hash + hash_of_key(part));
+}
+
 }  // namespace
 
 MapIndex::MapIndex(const Images& images, const LargeVector<std::byte>& slots,
@@ -68,7 +72,60 @@ base::ByteSpan MapIndex::key_in(std::uint32_t slot) const {
                                 : base::ByteSpan(key, layout_.key_bytes);
 }
 
-std::uint64_t MapIndex::hash_in(std::uint32_t slot) const { return hash_of_key(key_in(slot)); }
+template <class Visit>
+void MapIndex::for_parts_in(std::uint32_t slot, Visit visit) const {
+  const base::ByteSpan key = key_in(slot);
+  std::size_t done = 0;
+  for (const std::size_t pointer : layout_.key_strings) {
+    visit(key.subspan(done, pointer - done), false);
+    visit(images_.bytes(base::u32le(&key[pointer])), true);
+    done = pointer + sizeof(Id);
+  }
+  visit(key.subspan(done), false);
+}
+
+bool MapIndex::has_key(std::uint32_t slot, base::ByteSpan key) const {
+  std::string_view rest = base::as_text(key);
+  if (layout_.key_strings.empty()) {
+    return base::as_text(key_in(slot)) == rest;
+  }
+  bool matches = true;
+  const auto take = [&](base::ByteSpan part) {
+    matches = matches && rest.starts_with(base::as_text(part));
+    rest.remove_prefix(matches ? part.size() : 0);
+  };
+  for_parts_in(slot, [&](base::ByteSpan part, bool is_string) {
+    const auto length = static_cast<std::uint32_t>(part.size());
+    take(std::as_bytes(std::span(&length, is_string ? 1 : 0)));
+    take(part);
+  });
+  return matches;
+}
+
+std::uint64_t MapIndex::hash_of(base::ByteSpan key) const {
+  if (layout_.key_strings.empty()) {
+    return hash_of_key(key);
+  }
+  std::uint64_t hash = 0;
+  std::size_t done = 0;  // of the stored key
+  for (const std::size_t pointer : layout_.key_strings) {
+    const std::size_t before = pointer - done;
+    const base::ByteSpan text = key.subspan(before + sizeof(Id), base::u32le(&key[before]));
+    hash = with_part(with_part(hash, key.first(before)), text);
+    key = key.subspan(before + sizeof(Id) + text.size());
+    done = pointer + sizeof(Id);
+  }
+  return with_part(hash, key);
+}
+
+std::uint64_t MapIndex::hash_in(std::uint32_t slot) const {
+  if (layout_.key_strings.empty()) {
+    return hash_of_key(key_in(slot));
+  }
+  std::uint64_t hash = 0;
+  for_parts_in(slot, [&](base::ByteSpan part, bool) { hash = with_part(hash, part); });
+  return hash;
+}
 
 template <class Matches>
 std::optional<std::uint32_t> MapIndex::probe(std::uint64_t hash, Matches matches) const {
@@ -81,12 +138,11 @@ std::optional<std::uint32_t> MapIndex::probe(std::uint64_t hash, Matches matches
 }
 
 std::optional<std::uint32_t> MapIndex::find(std::uint64_t hash, base::ByteSpan key) const {
-  return probe(
-      hash, [&](std::uint32_t slot) { return base::as_text(key_in(slot)) == base::as_text(key); });
+  return probe(hash, [&](std::uint32_t slot) { return has_key(slot, key); });
 }
 
 std::optional<std::uint32_t> MapIndex::find(base::ByteSpan key) const {
-  return find(hash_of_key(key), key);
+  return find(hash_of(key), key);
 }
 
 // A pipeline of three stages, each of which prefetches what the next one reads.
@@ -96,7 +152,7 @@ void MapIndex::find_all(std::span<const base::ByteSpan> keys, const std::byte** 
   const auto hash = [&](std::size_t i) -> std::uint64_t& { return hashes[i % hashes.size()]; };
   for (std::size_t step = 0; step < keys.size() + 2 * k_lag; ++step) {
     if (step < keys.size()) {
-      hash(step) = hash_of_key(keys[step]);
+      hash(step) = hash_of(keys[step]);
       __builtin_prefetch(&cells_[home(hash(step))]);
     }
     if (const std::size_t i = step - k_lag; step >= k_lag && i < keys.size()) {
@@ -124,7 +180,7 @@ void MapIndex::place(std::uint64_t hash, std::uint32_t slot) {
 void MapIndex::insert(std::uint32_t slot) noexcept {
   VARVE_ASSERT(fits(slot));
   const base::ByteSpan key = key_in(slot);
-  place(hash_of_key(key), slot);
+  place(layout_.key_strings.empty() ? hash_of_key(key) : hash_in(slot), slot);
   if (is_word(key)) {
     // Integer keys often ascend, and then this is the cell of an insertion soon to come.
     constexpr std::uint64_t k_keys_ahead = 8;

@@ -20,9 +20,11 @@ struct SlotLayout {
   std::size_t slot_bytes = 0;
   std::size_t key_bytes = 0;  // in the slot
   bool key_is_pointer = false;
-  bool key_is_text = false;
   std::uint32_t slot_type = 0;
   std::uint32_t value_type = 0;
+  // The offsets of the strings in a key that is a tuple, ascending. The bytes of such a key have,
+  // in place of each pointer, the string's length in 32 bits and then the string.
+  std::vector<std::size_t> key_strings = {};
 };
 
 // Open addressing with linear probing, at most half full. Keys stay in the slots. A cell is 0, or
@@ -52,6 +54,11 @@ class MapIndex {
     return slots_.data() + slot * layout_.slot_bytes;
   }
   base::ByteSpan key_in(std::uint32_t slot) const;
+  // Calls visit(bytes, is_string) for the parts of a key that has key_strings.
+  template <class Visit>
+  void for_parts_in(std::uint32_t slot, Visit visit) const;
+  bool has_key(std::uint32_t slot, base::ByteSpan key) const;
+  std::uint64_t hash_of(base::ByteSpan key) const;
   std::uint64_t hash_in(std::uint32_t slot) const;
   template <class Matches>
   std::optional<std::uint32_t> probe(std::uint64_t hash, Matches matches) const;

@@ -66,21 +66,6 @@ Result<void> encode_lifted(Output& out, const void* erased) {
   return {};
 }
 
-// Whether a value of type `outer` can have one of type `inner` in it.
-bool can_contain(const TypeTable& table, std::uint32_t outer, std::uint32_t inner) {
-  std::vector<bool> seen(table.size());
-  for (std::vector<std::uint32_t> waiting{outer}; !waiting.empty();) {
-    const std::uint32_t next = waiting.back();
-    waiting.pop_back();
-    if (!seen[next]) {
-      seen[next] = true;
-      std::ranges::copy(table[next].references, std::back_inserter(waiting));
-      std::ranges::transform(table[next].fields, std::back_inserter(waiting), &TypeField::type);
-    }
-  }
-  return seen[inner];
-}
-
 bool is_part_of(const Heap& heap, const ValuePlace& part, const ValuePlace& whole,
                 base::ByteSpan bytes) {
   if (part.spot.id == whole.spot.id) {
@@ -123,8 +108,8 @@ Result<void> move_value(const Position& from, const Position& to) {
   if (to.container.heap != &heap) {
     return refuse("the target is in another document; copy the value with get()");
   }
-  const Location element =
-      from.key ? entry_of(from.container, *from.key) : element_of(from.container, *from.index);
+  const Location element = from.key ? entry_of(from.container, from.key->bytes)
+                                    : element_of(from.container, *from.index);
   VARVE_ASSIGN(const ValuePlace source, place_of(element));
   const base::ByteSpan bytes = bytes_of(heap, source);
   const LiftedValue value{source.type, source.packed, {bytes.begin(), bytes.end()}};
@@ -143,7 +128,7 @@ Result<void> move_value(const Position& from, const Position& to) {
     VARVE_TRY(add());
   }
   if (from.key) {
-    VARVE_TRY(erase_entry(from.container, *from.key, Owned::handed_over));
+    VARVE_TRY(erase_entry(from.container, from.key->bytes, Owned::handed_over));
   } else {
     VARVE_TRY(erase_elements(from.container, *from.index, 1, Owned::handed_over));
   }

@@ -40,17 +40,22 @@ bool Replica::scan(std::uint32_t type, base::ByteSpan bytes) {
   type &= ~k_key_mark;
   const TypeTable& table = heap_.table_;
   const std::size_t slot_bytes = heap_.scanner_.slot_bytes(type);
-  if (slot_bytes == 0 ||
-      table[table[table[type].references.front()].fields[1].type].kind != TypeKind::pointer) {
+  const std::vector<std::size_t> key_pointers =
+      slot_bytes != 0
+          ? heap_.scanner_.pointer_offsets(table[table[type].references.front()].fields[1].type)
+          : std::vector<std::size_t>();
+  if (key_pointers.empty()) {
     return heap_.scanner_.scan(type, type == 0 && !heap_.is_fixed(0), bytes, found_);
   }
   for (; bytes.size() >= slot_bytes; bytes = bytes.subspan(slot_bytes)) {
-    const std::size_t first = found_.size();
+    std::size_t next = found_.size();  // the key's pointers come first
     if (!heap_.scanner_.scan(type, false, bytes.first(slot_bytes), found_)) {
       return false;
     }
-    if (first < found_.size() && base::u32le(&bytes[1]) != 0) {
-      found_[first].type |= k_key_mark;
+    for (const std::size_t offset : key_pointers) {
+      if (next < found_.size() && base::u32le(&bytes[1 + offset]) != 0) {
+        found_[next++].type |= k_key_mark;
+      }
     }
   }
   return bytes.empty();

@@ -4,15 +4,15 @@
 #include <algorithm>
 #include <array>
 
+#include "base/text_coding.hpp"
+
 namespace varve::kladde::detail {
 
 namespace {
 
 constexpr const char* k_stale_reference = "the reference is stale: its container has changed";
 
-constexpr std::byte k_spilled{255};
-constexpr std::size_t k_max_inline_bytes = 128;  // a longer small container spills
-constexpr std::size_t k_min_spilled_bytes = 64;  // a shorter one returns
+constexpr std::size_t k_min_spilled_bytes = 64;  // a shorter small container returns
 
 base::ByteSpan bytes_from(const Heap& heap, Spot spot) {
   return heap.images().bytes_from(spot.id, spot.offset);
@@ -85,21 +85,21 @@ Result<std::size_t> resize_small(Heap& heap, Spot small, std::size_t growth) {
 
 }  // namespace
 
+void put_bytes(Output& out, const void* bytes, std::size_t size) {
+  const auto* const first = static_cast<const std::byte*>(bytes);
+  out.bytes.insert(out.bytes.end(), first, first + size);
+}
+
 void put_number(Output& out, std::uint64_t value, std::size_t width) {
   if (out.packed) {
     base::ByteWriter(out.bytes).varint(value);
   } else {
-    const auto bytes = std::as_bytes(std::span(&value, 1)).first(width);
-    out.bytes.insert(out.bytes.end(), bytes.begin(), bytes.end());
+    put_bytes(out, &value, width);
   }
 }
 
-std::uint64_t take_number(Input& in, std::size_t width) {
+std::uint64_t take_varint(Input& in) {
   std::uint64_t value = 0;
-  if (!in.packed) {
-    std::memcpy(&value, std::exchange(in.at, in.at + width), width);
-    return value;
-  }
   for (unsigned shift = 0;; shift += 7) {
     const std::uint64_t byte = base::u8(*in.at++);
     value |= (byte & 0x7F) << shift;
@@ -134,6 +134,32 @@ std::span<const std::byte> take_content(Input& in, Layout layout) {
   }
   const auto id = static_cast<Id>(take_number(in, sizeof(Id)));
   return in.heap->bytes(id);
+}
+
+void move_error(Result<void>& from, Result<void>& to) { to = std::move(from); }
+
+bool is_lenient(const Heap& heap) { return heap.is_lenient(); }
+
+Result<void> check_text(const Heap& heap, std::string_view text) {
+  if (base::is_utf8(text) || heap.is_lenient()) {
+    return {};
+  }
+  return fail(ErrorCode::invalid_argument, k_invalid_text,
+              "a string must be UTF-8; store other bytes in a vector of std::uint8_t", heap.path());
+}
+
+bool can_contain(const TypeTable& table, std::uint32_t outer, std::uint32_t inner) {
+  std::vector<bool> seen(table.size());
+  for (std::vector<std::uint32_t> waiting{outer}; !waiting.empty();) {
+    const std::uint32_t next = waiting.back();
+    waiting.pop_back();
+    if (!seen[next]) {
+      seen[next] = true;
+      std::ranges::copy(table[next].references, std::back_inserter(waiting));
+      std::ranges::transform(table[next].fields, std::back_inserter(waiting), &TypeField::type);
+    }
+  }
+  return seen[inner];
 }
 
 const char* locate(const Location& location, ValuePlace& place) {

@@ -17,6 +17,13 @@
 namespace varve::kladde::detail {
 
 inline constexpr const char* k_out_of_range = "the index is out of range";
+// The reasons for refusing a value.
+inline constexpr const char* k_invalid_text = "text";
+inline constexpr const char* k_invalid_enum = "enum";
+
+// The length byte of a small container that has an allocation.
+inline constexpr std::byte k_spilled{255};
+inline constexpr std::size_t k_max_inline_bytes = 128;  // a longer small container spills
 
 struct Spot {
   Id id = 0;
@@ -44,6 +51,22 @@ enum class Owned : std::uint8_t { freed, handed_over };
 Result<void> erase_elements(const Location& vector, std::size_t index, std::size_t count,
                             Owned owned);
 Result<bool> erase_entry(const Location& map, base::ByteSpan key, Owned owned);
+
+// Whether a value of type `outer` can be or contain one of type `inner`.
+bool can_contain(const TypeTable& table, std::uint32_t outer, std::uint32_t inner);
+
+// Fails unless the text is UTF-8.
+Result<void> check_text(const Heap& heap, std::string_view text);
+
+inline Former former_of(Heap& heap, base::ByteSpan bytes, bool packed) {
+  return {{&heap, bytes.data(), packed, 0}, &heap, bytes.data() + bytes.size()};
+}
+struct FormerContent {
+  Id id = 0;  // 0 if the container is empty or stored in place
+  base::ByteSpan bytes;
+};
+// As enter_content().
+FormerContent take_former_content(Former& old, Layout layout);
 
 // The encoded value.
 base::ByteSpan bytes_of(const Heap& heap, const ValuePlace& place);

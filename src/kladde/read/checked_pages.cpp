@@ -5,6 +5,7 @@
 
 #include "base/assert.hpp"
 #include "base/checksum.hpp"
+#include "model/repair_advice.hpp"
 
 namespace varve::kladde {
 
@@ -137,7 +138,8 @@ std::unexpected<Error> CheckedPages::corrupt(std::uint64_t number) const {
   }
   auto error = fail(ErrorCode::damaged, word::page_check,
                     "page " + std::to_string(number) +
-                        " is missing or no longer matches its checksum; run `varve repair`",
+                        " is missing or no longer matches its checksum; run `" +
+                        model::repair_command(file_.path()) + '`',
                     file_.path());
   error.error().offset = number * k_page_bytes;
   error.error().length = k_page_bytes;

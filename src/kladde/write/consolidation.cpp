@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/endian.hpp"
 #include "kladde/state/id_order.hpp"
 #include "kladde/write/crumbs.hpp"
 #include "kladde/write/store_core.hpp"
@@ -48,6 +49,13 @@ constexpr std::uint32_t k_roomy_header_bytes = 2000;
 
 constexpr std::uint64_t k_most_looked_at = 4096;  // pages at the end of the file
 
+// Closing spends two more flushes on cutting the file only if they gain so many pages, and this
+// fraction of the file.
+constexpr std::uint64_t k_min_cut_pages = 32;
+constexpr std::uint64_t k_min_cut_fraction = 16;
+// For so many free pages, it moves one that an earlier flush of the run has written.
+constexpr std::uint64_t k_free_pages_per_older_page = 8;
+
 std::uint64_t pages_for(std::uint64_t bytes, std::uint64_t waste_percent) {
   return (bytes * (100 + waste_percent) / 100 + k_page_content - 1) / k_page_content;
 }
@@ -78,7 +86,59 @@ class Chooser {
     return std::move(out_);
   }
 
+  Result<Consolidation> run_at_close() {
+    const PageSet& ready = store_.space.ready();
+    const std::uint64_t pages = store_.space.page_count();
+    const std::uint64_t min_gain = std::max(k_min_cut_pages, pages / k_min_cut_fraction);
+    if (ready.count() < min_gain) {
+      return Consolidation();
+    }
+    std::vector<PageNumber> moved;
+    std::uint64_t holes = ready.count();  // before `end`
+    std::uint64_t older_left = holes / k_free_pages_per_older_page;
+    std::uint64_t end = pages;
+    for (; end > k_first_free_page; --end) {
+      const auto page = static_cast<PageNumber>(end - 1);
+      // Beside the moved pages and their statements, the two flushes need their journals' pages.
+      const std::uint64_t needed = pages_for((moved.size() + 1) * k_page_content, k_data_waste) +
+                                   2 * store_.shape.interior.size() + 4;
+      if (holes <= needed) {
+        break;
+      }
+      if (ready.contains(page) || page == store_.header.journal_pointer) {
+        holes -= ready.contains(page) ? 1 : 0;
+        continue;
+      }
+      VARVE_ASSIGN(const std::uint64_t epoch, epoch_of(page));
+      if (epoch <= store_.opened_epoch || (epoch < store_.header.epoch && older_left-- == 0)) {
+        break;
+      }
+      moved.push_back(page);
+    }
+    if (pages - end < min_gain) {
+      return Consolidation();
+    }
+    for (const PageNumber page : moved) {
+      VARVE_TRY(move(page));
+    }
+    tidy(out_.rewrites);
+    return std::move(out_);
+  }
+
  private:
+  // Of a page that is not free; 0 if it is corrupt, or kept only for a reader.
+  Result<std::uint64_t> epoch_of(PageNumber page) {
+    if (store_.ledger.data_page(page) == nullptr) {
+      return store_.ledger.table(page).used ? store_.ledger.epoch_of(page) : 0;
+    }
+    VARVE_ASSIGN(const bool is_intact, holds(page));
+    if (!is_intact) {
+      return 0;
+    }
+    VARVE_ASSIGN(const base::ByteSpan bytes, store_.checked.page(page));
+    return base::u64le(bytes.data() + k_epoch_offset);
+  }
+
   std::uint64_t left() const { return max_bytes_ - std::min(max_bytes_, out_.bytes); }
   std::uint64_t work_left() const { return max_work_ - std::min(max_work_, out_.work); }
 
@@ -380,6 +440,10 @@ std::uint64_t work_per_flush(const StoreCore& store) {
 Result<Consolidation> choose_consolidation(StoreCore& store, Effort effort,
                                            std::uint64_t max_work) {
   return Chooser(store, effort == Effort::full, max_work).run();
+}
+
+Result<Consolidation> choose_new_end_pages(StoreCore& store) {
+  return Chooser(store, true, UINT64_MAX).run_at_close();
 }
 
 }  // namespace varve::kladde

@@ -34,4 +34,9 @@ std::uint64_t work_per_flush(const StoreCore& store);
 // are those of reading.
 Result<Consolidation> choose_consolidation(StoreCore& store, Effort effort, std::uint64_t max_work);
 
+// For closing, with an empty journal: the pages at the end of the file that fit into free ones
+// before them. A backup cannot supply a page that has moved, so it chooses only pages of this run,
+// and few but those of the last flush. Empty unless the file would become much shorter.
+Result<Consolidation> choose_new_end_pages(StoreCore& store);
+
 }  // namespace varve::kladde

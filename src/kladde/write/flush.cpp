@@ -10,42 +10,11 @@
 #include "engine/files/replace_file.hpp"
 #include "kladde/read/follower_signal.hpp"
 #include "kladde/state/id_order.hpp"
+#include "kladde/write/page_run.hpp"
 
 namespace varve::kladde {
 
 namespace {
-
-// Pages that follow each other are written in one call, up to so many.
-constexpr std::size_t k_written_run_pages = 64;
-constexpr std::uint32_t k_least_cut_bytes = 200;  // less room than that is left empty: 5 %
-
-// Collects framed pages and writes those that follow each other together.
-class PageRun {
- public:
-  explicit PageRun(StoreCore& store)
-      : store_(store),
-        bytes_(std::make_unique_for_overwrite<std::byte[]>(k_written_run_pages * k_page_bytes)) {}
-
-  // The next page's image, for content to be put into.
-  std::span<std::byte, k_page_bytes> image() {
-    return std::span<std::byte, k_page_bytes>(&bytes_[count_ * k_page_bytes], k_page_bytes);
-  }
-  // Seals the image that was given last; it goes to `page`, `next` follows (0: none).
-  Result<void> add(PageNumber page, std::uint8_t kind, std::uint64_t epoch, std::size_t content,
-                   PageNumber next) {
-    seal_page(image(), kind, epoch, content);
-    if (++count_ < k_written_run_pages && next == page + 1) {
-      return {};
-    }
-    const PageNumber count = std::exchange(count_, 0);
-    return store_.write_page(page + 1 - count, {bytes_.get(), count * k_page_bytes});
-  }
-
- private:
-  StoreCore& store_;
-  std::unique_ptr<std::byte[]> bytes_;
-  PageNumber count_ = 0;
-};
 
 // A follower that misses one flush is not waited for again until it has reached the journal.
 void wait_for_followers(const StoreCore& store) {
@@ -314,7 +283,7 @@ Result<void> Flush::write_pages() {
     VARVE_TRY(store_.file->data_sync());
   }
   VARVE_TRY(write_data());
-  VARVE_TRY(write_tables());
+  VARVE_TRY(PageRun(*store_.file, store_.bytes_written).add_tables(layout_.pages, epoch_));
   if (store_.first_flush && next_journal_ < store_.space.page_count()) {
     // A lost header of this epoch may have had transactions in this very page (section 11).
     const std::array<std::byte, k_page_bytes> zeros{};
@@ -344,7 +313,7 @@ Result<void> Flush::read_back() const {
 }
 
 Result<void> Flush::write_data() {
-  PageRun run(store_);
+  PageRun run(*store_.file, store_.bytes_written);
   std::size_t source = 0;      // of the content at hand
   std::uint32_t consumed = 0;  // bytes of that source
   std::span<std::byte> image;
@@ -375,18 +344,6 @@ Result<void> Flush::write_data() {
       VARVE_TRY(
           run.add(data_pages_[piece.page], k_kind_data, epoch_, piece.in_page + piece.size, next));
     }
-  }
-  return {};
-}
-
-Result<void> Flush::write_tables() {
-  PageRun run(store_);
-  for (std::size_t i = 0; i < layout_.pages.size(); ++i) {
-    const NewTable& table = layout_.pages[i];
-    base::copy_bytes(run.image().data() + k_content_offset, table.content.data(),
-                     table.content.size());
-    const PageNumber next = i + 1 < layout_.pages.size() ? layout_.pages[i + 1].page : 0;
-    VARVE_TRY(run.add(table.page, k_kind_table, epoch_, table.content.size(), next));
   }
   return {};
 }

@@ -44,7 +44,6 @@ class Flush {
   // Steps 3 to 5, 7 and 8.
   Result<void> write_pages();
   Result<void> write_data();
-  Result<void> write_tables();
   Result<void> read_back() const;
   Result<void> write_slot();
 

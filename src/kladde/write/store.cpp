@@ -173,9 +173,9 @@ void StoreCore::load(const World& world) {
   std::ranges::sort(shape.leaves);
 }
 
-Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
-                                const LoadRequest& request, bool defer_fold) {
+Result<Journal> StoreCore::replay(const World& world, const LoadRequest& request) {
   load(world);
+  opened_epoch = header.epoch;
   // An id that a recovered journal names is not handed out as fresh in this run.
   const auto see = [&](const Record& record) {
     unused_ids.erase(record.id);
@@ -183,7 +183,7 @@ Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
     highest_id = std::max(highest_id, record.id);
   };
   state.set_max_pieces(pieces_within(request.max_memory_bytes));
-  VARVE_ASSIGN(const Journal found,
+  VARVE_ASSIGN(Journal found,
                replay_journal(*file, world, request, Policy::strict(path), state, see));
   count = decode_record_count(world.slots.slot[world.slot], world.slots.bytes[world.slot]);
   count.records += found.records;
@@ -191,6 +191,11 @@ Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
   if (found.transactions > 0) {
     checked.add_journal(found.sums);
   }
+  return found;
+}
+
+Result<void> StoreCore::recover(io::FileSystem& files, const World& world, const Journal& found,
+                                bool defer_fold) {
   // The second slot of a new file is blank too. One that a purge or a salvage stages has a later
   // epoch, but no page and no allocation.
   const bool is_new = header.epoch == 0 || (world.page_count <= k_slot_count && highest_id == 0);
@@ -454,32 +459,7 @@ Result<void> Store::sync() {
   return core_->change([this] { return core_->sync(); });
 }
 
-Result<void> Store::close() {
-  if (core_->options.read_only || core_->closed) {
-    core_->closed = true;
-    return {};
-  }
-  if (core_->guard.inherited()) {
-    return {};
-  }
-  auto closed = core_->change([this]() -> Result<void> {
-    // A file that opening has left as it was, for lack of space, is durable.
-    if ((core_->recovering || core_->save_lost_header) && core_->roots == roots_of(core_->header)) {
-      core_->closed = true;
-      return {};
-    }
-    VARVE_TRY(core_->flush_and_trim());
-    VARVE_TRY(core_->sync());
-    core_->closed = true;
-    return core_->space.trim(*core_->file, 1, core_->journal.transactions() == 0);
-  });
-  // Otherwise the disk was full, and the caller may retry.
-  if (core_->closed || core_->poisoned || !core_->guard.usable()) {
-    core_->signals.release_all();
-    VARVE_TRY(core_->file->unlock());
-  }
-  return closed;
-}
+Result<void> Store::close() { return core_->close(StoreCore::DeadJournal::kept); }
 
 StoreStatus Store::status() const {
   if (core_->options.read_only) {

@@ -69,6 +69,8 @@ struct StoreCore {
     bool stay_pinned;           // a snapshot keeps its pages from being reused until unpin()
     bool short_pauses = false;  // at the price of more flushes
     bool defer_fold = false;    // and all else that needs space, until the first change
+    // Reads the loaded store, journal included, and may refuse it before a byte has changed.
+    std::function<Result<void>(Store&)> accept = nullptr;
   };
   static Result<std::unique_ptr<Store>> open(io::FileSystem& files, const std::string& path,
                                              const StoreOptions& options, const Use& use);
@@ -108,6 +110,7 @@ struct StoreCore {
   Roots roots;         // what the next header will name
   PageSet unused_ids;  // that may be handed out
   bool first_flush = true;
+  std::uint64_t opened_epoch = 0;  // later pages were written in this run
   // The next header replaces a slot without the magic. Beside such a slot, a later flush's pages
   // without their journal, or the journal after them, pass for proof of a lost header. So that
   // flush syncs before its pages and after its header, and no crash leaves either.
@@ -135,7 +138,9 @@ struct StoreCore {
   // Brings the file to both of its header slots.
   Result<void> make_slots(World& world);
   void load(const World& world);
-  Result<void> recover(io::FileSystem& files, const World& world, const LoadRequest& request,
+  // The two halves of recovery. The first one only reads.
+  Result<Journal> replay(const World& world, const LoadRequest& request);
+  Result<void> recover(io::FileSystem& files, const World& world, const Journal& found,
                        bool defer_fold);
   Result<StoreStatus> load_read_only();
 
@@ -173,6 +178,12 @@ struct StoreCore {
   // Pauses after about so much work (consolidation.hpp). An error ends the compaction.
   Result<void> continue_compaction(std::uint64_t max_work);
   Result<void> sync();
+  enum class DeadJournal : std::uint8_t { kept, cut };
+  // As Store::close().
+  Result<void> close(DeadJournal dead_journal);
+  // After a flush and a sync: moves the new pages at the end of the file into the free ones before
+  // them, and cuts the file, if that gains enough. Returns whether it did.
+  Result<bool> cut_dead_journal();
   bool has_news() const;
   // The state with everything brought in.
   const State& settled(const State::Merge& merge = nullptr);

@@ -36,7 +36,8 @@ Result<void> load_snapshot(StoreCore& core) {
   return changed_while_read(*core.file, 0);
 }
 
-Result<void> load_for_writing(io::FileSystem& files, StoreCore& core, bool defer_fold) {
+Result<void> load_for_writing(io::FileSystem& files, Store& store, const StoreCore::Use& use) {
+  StoreCore& core = StoreCore::of(store);
   core.signals.hold(k_writer_signal);
   core.space.watch_readers([&signals = core.signals](std::uint64_t epoch) {
     return signals.held_elsewhere(k_first_pin_signal, k_first_pin_signal + epoch);
@@ -45,13 +46,17 @@ Result<void> load_for_writing(io::FileSystem& files, StoreCore& core, bool defer
   request.sum_journal_pages = true;
   VARVE_ASSIGN(auto world, load_world(*core.file, request, Policy::strict(core.path)));
   VARVE_TRY(check_dialect(*core.file, *world, core.options));
-  VARVE_TRY(core.make_slots(*world));
-  // The governing header may not be durable yet: no page may be reused before it is.
-  VARVE_TRY(core.file->data_sync());
   core.committed = std::move(world->allocations);
   world->allocations.clear();
   world->tree.statements = LargeVector<Statement>();  // resolved: nothing reads them any more
-  return core.recover(files, *world, request, defer_fold);
+  VARVE_ASSIGN(const Journal journal, core.replay(*world, request));
+  if (use.accept) {
+    VARVE_TRY(use.accept(store));
+  }
+  VARVE_TRY(core.make_slots(*world));
+  // The governing header may not be durable yet: no page may be reused before it is.
+  VARVE_TRY(core.file->data_sync());
+  return core.recover(files, *world, journal, use.defer_fold);
 }
 
 }  // namespace
@@ -73,25 +78,31 @@ Result<std::unique_ptr<Store>> StoreCore::open(io::FileSystem& files, const std:
     }
     VARVE_ASSIGN(file, io::watch_for_replacement(std::move(file)));
   }
-  auto core = std::make_unique<StoreCore>(std::move(file), path, checked, use.cache_pages);
-  core->signals = signals;
-  core->short_pauses = use.short_pauses;
-  auto loaded =
-      options.read_only ? load_snapshot(*core) : load_for_writing(files, *core, use.defer_fold);
+  std::unique_ptr<Store> store(
+      new Store(std::make_unique<StoreCore>(std::move(file), path, checked, use.cache_pages)));
+  StoreCore& core = of(*store);
+  core.signals = signals;
+  core.short_pauses = use.short_pauses;
+  auto loaded = options.read_only ? load_snapshot(core) : load_for_writing(files, *store, use);
   if (!loaded && io::is_out_of_space(loaded.error()) && !use.defer_fold) {
     // The fold needs space, but reading does not. The failure may have poisoned the handle.
-    core.reset();
-    return open(files, path, options, {use.cache_pages, use.stay_pinned, use.short_pauses, true});
+    store.reset();
+    Use deferred = use;
+    deferred.defer_fold = true;
+    return open(files, path, options, deferred);
   }
   if (!loaded && loaded.error().reason == word::not_kladde) {
     loaded.error().message +=
         "; if it was one, `" + model::repair_command(path) + " --backups DIR` restores it";
   }
   VARVE_TRY(loaded);
-  if (!use.stay_pinned) {
-    core->unpin();
+  if (options.read_only && use.accept) {
+    VARVE_TRY(use.accept(*store));
   }
-  return std::unique_ptr<Store>(new Store(std::move(core)));
+  if (!use.stay_pinned) {
+    core.unpin();
+  }
+  return store;
 }
 
 void StoreCore::unpin() const {

@@ -107,8 +107,8 @@ TEST_F(DocumentRepair, TheJournalOfAZeroedHeaderIsFound) {
     }
     must(add(1, 40).sync());
     zero(world().slot * k_page_bytes);
-    // A crash can lose the very first header of a file, and keep what was appended after it.
-    EXPECT_EQ(verify().verdict, flushes == 0 ? Verdict::clean : Verdict::damaged);
+    // No crash explains it in a new file either, which appears with both its headers.
+    EXPECT_EQ(verify().verdict, Verdict::damaged);
     EXPECT_EQ(verify().unknown_records, 1U);
     EXPECT_GE(salvage().report.set_aside.records, 39U);
   }
@@ -155,7 +155,7 @@ TEST_F(DocumentRepair, EachZeroedHeaderGetsAFileOfItsOwn) {
   std::set<std::string> saved;
   for (int round = 0; round < 2; ++round) {
     must(add(0, 1).close());
-    must(add(1, 300).close());
+    must(add(1 + 300 * round, 300 + 300 * round).close());
     zero(world().slot * k_page_bytes);
     saved.insert(must(add(0, 0).status()).lost_header);
   }
@@ -207,7 +207,7 @@ TEST_F(DocumentRepair, ASalvageIsNotAdvisedWhereItCannotHelp) {
     must(store->commit(transaction));
   }
   EXPECT_THAT(Stock::open(files, "/d").error().message,
-              ::testing::EndsWith("run `varve repair` with --backups DIR"));
+              ::testing::ContainsRegex("run `varve repair .+` with --backups DIR$"));
   EXPECT_TRUE(
       counts(model::consequences_in(salvage().report.detail)).contains("document_unusable"));
 }

@@ -142,7 +142,8 @@ TEST_F(DocumentRenaming, AFileOfAnEarlierReleaseOpensAndGetsTheNames) {
   std::erase_if(earlier, detail::is_names_mark);
   earlier.push_back(detail::Descriptors::struct_of("varve.version.1", "", {}));
   const Events value = orders::Deleted{7};
-  must(detail::create_heap(files_, k_path, earlier, detail::encoder_of(value), {}));
+  must(detail::create_heap(files_, k_path, earlier, detail::encoder_of(value),
+                           detail::Creation::exclusive, {}));
   EXPECT_TRUE(Document<Events>::open(files_, k_path));
   EXPECT_EQ(Document<Grown>::open_evolving(files_, k_path).error().reason, "schema-mismatch");
   EXPECT_EQ(evolved<Events>().index(), 1U);

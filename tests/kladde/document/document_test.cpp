@@ -383,7 +383,8 @@ TEST(Containers, ReferencesThroughEnumsAndPackedVectorsAreChecked) {
   EXPECT_FALSE(bed.field(&Bed::yields).value().push_back(1));
   const Error unlisted = bed.field(&Bed::soil).set(static_cast<Soil>(7)).error();
   EXPECT_EQ(unlisted.reason, "enum");
-  EXPECT_EQ(unlisted.message, "the value 7 of the enum Soil is not listed in VARVE_KLADDE_ENUM");
+  EXPECT_EQ(unlisted.message,
+            "/far/1/bed/soil: the value 7 of the enum Soil is not listed in VARVE_KLADDE_ENUM");
   must(bed.field(&Bed::use).set(Fallow{}));
   EXPECT_FALSE(crop.append("!"));
   must(far.insert(0, shelf));

@@ -31,7 +31,7 @@ bool warns_of_wrong_values(const Announced& said) {
 
 class DocumentLife final : public DocumentUsers {
  public:
-  explicit DocumentLife(std::uint64_t seed) : DocumentUsers(seed) {
+  DocumentLife(std::uint64_t seed, ShopWriter writer) : DocumentUsers(seed, writer) {
     open_writer();
     for (std::uint64_t rounds = below(3); rounds > 0; --rounds) {
       change(40);
@@ -544,10 +544,10 @@ class DocumentLife final : public DocumentUsers {
   std::set<std::uint64_t> journal_pages_;  // at that time
 };
 
-LifePlan document_plan() {
+LifePlan document_plan(ShopWriter writer) {
   return {
-      .name = "document",
-      .make = [](std::uint64_t seed) { return std::make_unique<DocumentLife>(seed); },
+      .name = writer == ShopWriter::current ? "saved-document" : "document",
+      .make = [writer](std::uint64_t seed) { return std::make_unique<DocumentLife>(seed, writer); },
       .seeds = 160,
       .steps = 150,
       .situations = {"damage", "full disk"},
@@ -558,9 +558,10 @@ LifePlan document_plan() {
                "repair during full disk", "harmless repair", "harmful repair", "plan read",
                "repair by fill", "repair by restore", "pruning after a repair without a loss"}};
 }
-const LifeRegistration k_document_life(document_plan());
+const LifeRegistration k_document_life(document_plan(ShopWriter::current));
+const LifeRegistration k_earlier_document_life(document_plan(ShopWriter::earlier));  // for stories
 
-TEST(LifeOfADocument, KeepsTheRules) { run_lives(document_plan()); }
+TEST(LifeOfADocument, KeepsTheRules) { run_lives(document_plan(ShopWriter::current)); }
 
 }  // namespace
 }  // namespace varve::test

@@ -7,6 +7,7 @@
 
 #include "io/disk_reserve.hpp"
 #include "kladde/codec/codec.hpp"
+#include "tests/life/document/earlier_writer.hpp"
 #include "tests/life/life_backups.hpp"
 #include "varve/kladde_document.hpp"
 
@@ -43,9 +44,15 @@ inline bool is_among(const Shop& shop, const std::vector<Shop>& states) {
   return std::ranges::find(states, shop) != states.end();
 }
 
+// `earlier` writes as earlier_writer.hpp does.
+enum class ShopWriter : std::uint8_t { current, earlier };
+
 class DocumentUsers : public ProductLife {
  protected:
-  explicit DocumentUsers(std::uint64_t seed) : ProductLife(seed), repeats_values_(seed % 4 == 0) {
+  DocumentUsers(std::uint64_t seed, ShopWriter writer)
+      : ProductLife(seed),
+        is_earlier_(writer == ShopWriter::earlier),
+        repeats_values_(seed % 4 == 0) {
     options_.journal_budget_pages = one_of(std::array{1U, 3U, 64U});
     options_.inline_bytes = one_of(std::array{0U, 64U, 64U});
     options_.punch_holes = one_in(4);
@@ -87,13 +94,20 @@ class DocumentUsers : public ProductLife {
   // The store has been written to, which may erase the traces of these losses.
   void blur(std::set<std::string>& losses) { untraceable_.merge(std::exchange(losses, {})); }
 
+  Result<ShopDocument> open_or_create(bool exists) {
+    if (is_earlier_ && !exists) {
+      VARVE_TRY(earlier_writer::create<Shop>(disk, k_shop));
+    }
+    return ShopDocument::open_or_create(disk, k_shop, {}, options_);
+  }
+
   void open_writer() {
     if (writer_) {
       return;
     }
     const bool existed = disk.identity_of(k_shop).has_value();
     const std::uint64_t epoch = epoch_at(k_shop);
-    auto opened = ShopDocument::open_or_create(disk, k_shop, {}, options_);
+    auto opened = open_or_create(existed);
     if (is_damaged() && !is_replaced_ && has_repeated_a_flush()) {
       note("repeated a flush");
       nightly_->note_apparent_loss("repeated flush");
@@ -139,10 +153,26 @@ class DocumentUsers : public ProductLife {
     return out;
   }
 
+  Result<void> save_whole(Shop& model, const std::string& key) {
+    if (!one_in(3) || model.stock.erase(key) == 0) {
+      model.stock[key] = payload();
+    }
+    const auto place = model.orders.begin() + std::ptrdiff_t(below(model.orders.size() + 1));
+    if (one_in(3)) {
+      model.orders.insert(place, payload());
+    } else if (place != model.orders.end() && one_in(4)) {
+      model.orders.erase(place);
+    }
+    return writer_->root().set(model);
+  }
+
   Result<void> edit(Shop& model) {
     const auto stock = writer_->root().field(&Shop::stock);
     const auto orders = writer_->root().field(&Shop::orders);
     const std::string key = "key " + std::to_string(below(90));
+    if (!is_earlier_ && one_in(4)) {
+      return save_whole(model, key);
+    }
     switch (below(8)) {
       case 0:
         model.stock.erase(key);
@@ -157,8 +187,9 @@ class DocumentUsers : public ProductLife {
         }
         [[fallthrough]];
       default:
-        VARVE_TRY(stock.put(key, model.stock[key] = payload()));
-        return {};
+        model.stock[key] = payload();
+        return is_earlier_ ? earlier_writer::put(stock, key, model.stock[key])
+                           : stock.put(key, model.stock[key]);
     }
   }
 
@@ -218,6 +249,16 @@ class DocumentUsers : public ProductLife {
            });
   }
 
+  Result<void> call_writer(Result<void> (ShopDocument::*call)()) {
+    if (is_earlier_ && call == &ShopDocument::purge) {
+      return earlier_writer::purge(disk, *writer_, writer_->root().field(&Shop::stock), options_);
+    }
+    if (is_earlier_ && call == &ShopDocument::close) {
+      return earlier_writer::close(*writer_);
+    }
+    return (*writer_.*call)();
+  }
+
   void upkeep(Result<void> (ShopDocument::*call)()) {
     open_writer();
     if (!writer_) {
@@ -228,7 +269,7 @@ class DocumentUsers : public ProductLife {
     }
     const std::uint64_t inode = inode_of_shop();
     const std::uint64_t epoch = epoch_at(k_shop);
-    if (const auto done = (*writer_.*call)(); !done) {
+    if (const auto done = call_writer(call); !done) {
       expect_reason_for(done.error());
       writer_.reset();
     } else if (call != &ShopDocument::compact) {
@@ -394,6 +435,7 @@ class DocumentUsers : public ProductLife {
     }
   }
 
+  const bool is_earlier_;
   const bool repeats_values_;
   kladde::StoreOptions options_;
   std::uint64_t keep_last_ = 1;

@@ -85,6 +85,28 @@ Type Descriptors::time_of(bool is_point, std::intmax_t numerator, std::intmax_t 
   return struct_of(is_point ? "Time" : "Duration", is_point ? "unix_" + unit : unit, {&count, 1});
 }
 
+Type Descriptors::fixed_bytes_of(std::size_t length) {
+  // The name of the field makes the length a part of the fingerprint.
+  const std::uint32_t bytes = add(container_of(index_of<std::uint8_t>(), Layout::slotted));
+  const std::string digits = std::to_string(length);
+  return struct_of("FixedBytes<" + digits + ">", "bytes_" + digits, {&bytes, 1});
+}
+
+Type Descriptors::path_of() {
+  Type type = container_of(index_of<std::uint8_t>(), Layout::slotted);
+  type.library = k_path_note;
+  return type;
+}
+
+Type Descriptors::box_of(std::uint32_t target) {
+  return option_of(add(wrapper_of(TypeKind::pointer, target)));
+}
+
+Type Descriptors::option_of(std::uint32_t value) {
+  const std::array variants{struct_of("None", "", {}), struct_of("Some", "0", {&value, 1})};
+  return union_of("Option", 1, variants);
+}
+
 Type Descriptors::enum_of(std::string_view name, std::size_t width, std::string_view names,
                           std::span<const std::uint64_t> values) {
   Type type = union_of(name, width, {});

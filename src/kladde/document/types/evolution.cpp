@@ -2,8 +2,7 @@
 // Document::open_evolving().
 //
 // 1. The stored version selects one of the program's types, and the stored descriptors are matched
-//    to that type alone. A writer does this read-only first, so that a refusal changes no byte, and
-//    again under the file's lock.
+//    to that type alone. A writer does this under the file's lock, before it changes a byte.
 // 2. The value is loaded as it is stored.
 // 3. It is converted by name, and then by each due step, from one heap in memory to the next.
 // 4. A writer replaces the file by the result, once. A reader keeps the result in memory.
@@ -14,6 +13,7 @@
 
 #include "io/disk_reserve.hpp"
 #include "kladde/codec/layout.hpp"
+#include "kladde/document/earlier_file.hpp"
 #include "kladde/document/heap.hpp"
 #include "kladde/document/types/alternative_names.hpp"
 #include "kladde/document/types/value_conversion.hpp"
@@ -151,8 +151,12 @@ Result<void> convert_to_newest(Heap& source, const History& history, const Evolu
   return due.back()(root_of(between ? *between : source), store);
 }
 
-Result<void> replace_value(Heap& heap, const History& history, Encoder value) {
-  auto done = heap.migrate(versioned_schema(history, history.steps.size()), value);
+Result<WrittenValue> replace_value(Heap& heap, const History& history, const EvolutionPlan& plan,
+                                   Encoder value) {
+  // A program may remove a field, or run a step, in order to be rid of its values.
+  const bool may_discard = plan.position < history.steps.size() || plan.match->discards_values;
+  auto done = heap.migrate(versioned_schema(history, history.steps.size()), value,
+                           may_discard ? OldFile::dropped : OldFile::kept);
   // The user has only opened the file, and may not expect that to write beside it.
   if (!done && (done.error().code == ErrorCode::io || done.error().reason == "path")) {
     Error& error = done.error();
@@ -176,7 +180,8 @@ Result<void> store_version(Heap& heap, const History& history) {
 }
 
 Result<HeapPointer> open_at_newest(io::FileSystem& files, const std::string& path,
-                                   const History& history, const StoreOptions& options) {
+                                   const History& history, const StoreOptions& options,
+                                   WrittenValue written) {
   const std::size_t newest = history.steps.size();
   EvolutionPlan plan;
   const auto choose = [&](Store& store) -> Result<TypeTable> {
@@ -184,14 +189,9 @@ Result<HeapPointer> open_at_newest(io::FileSystem& files, const std::string& pat
     return plan.match ? plan.match->stored : history.types[plan.position].table;
   };
   VARVE_TRY(root_type_in(files, path));
-  if (!options.read_only) {
-    // If the store does not open for reading, opening it for writing says why.
-    if (const auto snapshot = peek_at(files, path, options)) {
-      VARVE_TRY(choose(**snapshot));
-    }
-  }
   for (std::string lost_header;;) {
-    VARVE_ASSIGN(HeapPointer source, load_heap(files, path, options, choose));
+    VARVE_ASSIGN(HeapPointer source,
+                 load_heap_or_explain(files, path, options, choose, std::exchange(written, {})));
     source->carry_lost_header(lost_header);
     if (!plan.match && plan.position == newest) {
       if (!plan.is_marked && !options.read_only) {
@@ -202,7 +202,8 @@ Result<HeapPointer> open_at_newest(io::FileSystem& files, const std::string& pat
     HeapPointer converted;
     auto done = convert_to_newest(*source, history, plan, [&](Encoder value) -> Result<void> {
       if (!options.read_only) {
-        return replace_value(*source, history, value);
+        VARVE_ASSIGN(written, replace_value(*source, history, plan, value));
+        return {};
       }
       VARVE_ASSIGN(converted, source->in_memory(history.types[newest].table, value));
       return {};
@@ -227,12 +228,20 @@ Result<HeapPointer> open_evolving_heap(io::FileSystem& files, const std::string&
   for (const DeclaredType& type : history.types) {
     VARVE_TRY(encode_type_table(type.table));
   }
-  VARVE_TRY(create_missing_heap(anchored, path, versioned_schema(history, history.steps.size()),
-                                initial, options));
-  VARVE_ASSIGN(HeapPointer heap, open_at_newest(anchored, path, history, options));
+  VARVE_ASSIGN(WrittenValue written,
+               create_missing_file(anchored, path, versioned_schema(history, history.steps.size()),
+                                   initial, options));
+  auto heap = open_at_newest(anchored, path, history, options, std::move(written));
+  if (!heap) {
+    return std::unexpected(with_rollback_advice(
+        std::move(heap).error(), anchored, path, [&](const std::string& earlier) {
+          const auto store = peek_at(anchored, earlier, options);
+          return store && plan_evolution(**store, history, options, earlier);
+        }));
+  }
   if (options.read_only) {
-    heap->reopen = [&anchored, path, history, options] {
-      return open_at_newest(anchored, path, history, options);
+    (*heap)->reopen = [&anchored, path, history, options] {
+      return open_at_newest(anchored, path, history, options, {});
     };
   }
   return heap;

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/text_coding.hpp"
+#include "kladde/document/earlier_file.hpp"
 #include "kladde/document/heap.hpp"
 #include "kladde/document/types/alternative_names.hpp"
 #include "kladde/document/types/versions.hpp"
@@ -44,13 +45,17 @@ Result<std::size_t> position_in(const History& history, std::size_t opened,
 }
 
 // Names how a file that has none of the listed layouts differs from that of its version.
-std::unexpected<Error> unlisted_layout(Error refusal, const TypeTable& stored,
-                                       const History& history) {
+std::unexpected<Error> unlisted_layout(Error refusal, io::FileSystem& files,
+                                       const std::string& path, const History& history,
+                                       const StoreOptions& options) {
+  const TypeTable stored = readable_schema(files, path, options);
   const std::size_t newest = history.steps.size();
   const auto position =
       position_of_version(history, version_in(stored).value_or(history.first + newest), "");
-  return std::unexpected(
-      with_difference(std::move(refusal), stored, history.types[position.value_or(newest)].table));
+  const TypeTable& table = history.types[position.value_or(newest)].table;
+  return std::unexpected(with_rollback_advice(
+      with_difference(std::move(refusal), stored, table), files, path,
+      [&](const std::string& earlier) { return has_root_type(files, earlier, table); }));
 }
 
 Result<HeapPointer> open_at_version(io::FileSystem& files, const std::string& path,
@@ -68,14 +73,19 @@ Result<HeapPointer> open_at_version(io::FileSystem& files, const std::string& pa
   return heap;
 }
 
-Result<void> run_step(Heap& heap, const Conversion& convert, const TypeTable& schema,
-                      const StoreOptions& options) {
+Result<WrittenValue> run_step(Heap& heap, const Conversion& convert, const TypeTable& schema,
+                              const StoreOptions& options) {
   if (options.read_only) {
     return fail(ErrorCode::invalid_argument, "read_only",
                 "the file needs a migration, but was opened read-only", heap.path());
   }
   VARVE_TRY(encode_type_table(schema));
-  return convert(root_of(heap), [&](Encoder value) { return heap.migrate(schema, value); });
+  WrittenValue written;
+  VARVE_TRY(convert(root_of(heap), [&](Encoder value) -> Result<void> {
+    VARVE_ASSIGN(written, heap.migrate(schema, value, OldFile::dropped));
+    return {};
+  }));
+  return written;
 }
 
 TypeTable with_marks_of(TypeTable table, const TypeTable& stored) {
@@ -104,16 +114,17 @@ Result<HeapPointer> open_versioned_heap(io::FileSystem& files, const std::string
                                         const StoreOptions& options) {
   io::FileSystem& anchored = files.anchored();  // a step may change the working directory
   const std::size_t newest = history.steps.size();
-  VARVE_TRY(
-      create_missing_heap(anchored, path, versioned_schema(history, newest), initial, options));
+  VARVE_ASSIGN(
+      WrittenValue written,
+      create_missing_file(anchored, path, versioned_schema(history, newest), initial, options));
   std::string lost_header;
   bool is_placed = false;  // the file's version is known, so no other type is tried
   for (std::size_t index = newest;;) {
-    auto opened = probe_heap(anchored, path, history.types[index].table, options);
+    auto opened =
+        probe_heap(anchored, path, history.types[index].table, options, std::exchange(written, {}));
     if (!opened && opened.error().reason == k_schema_mismatch) {
       if (index == 0 || is_placed) {
-        return unlisted_layout(std::move(opened).error(), readable_schema(anchored, path, options),
-                               history);
+        return unlisted_layout(std::move(opened).error(), anchored, path, history, options);
       }
       --index;
       continue;
@@ -127,8 +138,8 @@ Result<HeapPointer> open_versioned_heap(io::FileSystem& files, const std::string
     if (position != index) {
       index = position;
     } else if (index < newest) {
-      VARVE_TRY(
-          run_step(*heap, history.steps[index], versioned_schema(history, index + 1), options));
+      VARVE_ASSIGN(written, run_step(*heap, history.steps[index],
+                                     versioned_schema(history, index + 1), options));
       ++index;
     } else {
       if (!version && !options.read_only) {
@@ -186,9 +197,9 @@ Result<HeapPointer> open_migrated_heap(io::FileSystem& files, const std::string&
   const TypeTable schema = with_marks_of(recorded ? table : with_mark(table, step), stored);
   std::string lost_header;
   heap->carry_lost_header(lost_header);
-  VARVE_TRY(run_step(*heap, convert, schema, options));
+  VARVE_ASSIGN(WrittenValue written, run_step(*heap, convert, schema, options));
   heap.reset();
-  VARVE_ASSIGN(heap, open_heap(anchored, path, table, options));
+  VARVE_ASSIGN(heap, open_written_heap(anchored, path, table, options, std::move(written)));
   heap->carry_lost_header(lost_header);
   return heap;
 }

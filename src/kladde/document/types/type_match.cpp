@@ -79,7 +79,8 @@ bool is_declarable(const TypeTable& table, std::uint32_t root) {
     if (!seen.insert(next).second) {
       continue;
     }
-    if (shape.kind == ValueKind::vector || shape.kind == ValueKind::map) {
+    if (shape.kind == ValueKind::vector || shape.kind == ValueKind::map ||
+        shape.kind == ValueKind::box) {
       waiting.push_back(shape.element);
     } else if (shape.kind == ValueKind::choice) {
       std::ranges::copy(table[next].references, std::back_inserter(waiting));
@@ -180,7 +181,23 @@ class TypeMatcher {
       pair.parts = {{0, pair_of(pair.stored, type.variants[1].fields[0].type, "")}};
       return {};
     }
-    if (!from.kind || from.kind != to.kind) {
+    if (from.kind && from.kind != ValueKind::box && to.kind == ValueKind::box) {
+      note_change("", both_types(pair));
+      pair.kind = ValueKind::now_boxed;
+      pair.parts = {{0, pair_of(pair.stored, to.element, "")}};
+      return {};
+    }
+    if (fixed_length_of(declared_, pair.declared) || fixed_length_of(stored_, pair.stored)) {
+      VARVE_ASSIGN(const bool is_array, match_lengths(pair));
+      if (is_array) {
+        note_change("", both_types(pair));
+        pair.kind = ValueKind::now_fixed_bytes;
+        return {};
+      }
+    }
+    if (from.kind == ValueKind::text && declared_[pair.declared].library == k_path_note) {
+      note_change("", "is a string in the file, but a path in the program");
+    } else if (!from.kind || from.kind != to.kind) {
       return refuse_type(pair);
     }
     pair.kind = *from.kind;
@@ -200,9 +217,27 @@ class TypeMatcher {
       note_change("", "is stored as another kind of container than the program declares");
     }
     if (pair.kind != ValueKind::text) {
-      pair.parts = {{0, pair_of(from.element, to.element, "*")}};
+      pair.parts = {{0, pair_of(from.element, to.element, pair.kind == ValueKind::box ? "" : "*")}};
     }
     return {};
+  }
+
+  // For a pair with a FixedBytes. Returns whether the file has an array of as many bytes instead.
+  Result<bool> match_lengths(const TypePair& pair) const {
+    const auto length = fixed_length_of(declared_, pair.declared);
+    if (length == fixed_length_of(stored_, pair.stored)) {
+      return false;
+    }
+    const Type& array = stored_[pair.stored];
+    const auto is_byte = [&](const TypeField& field) {
+      const Type& element = stored_[field.type];
+      return element.kind == TypeKind::primitive && element.primitive == Primitive::u8;
+    };
+    if (is_positional(array) && length == array.fields.size() &&
+        std::ranges::all_of(array.fields, is_byte)) {
+      return true;
+    }
+    return refuse_type(pair);
   }
 
   Result<void> match_numbers(const TypePair& pair) {
@@ -258,6 +293,7 @@ class TypeMatcher {
       return refuse(field.name, "has a type that no document declares", "keep the file as it is");
     }
     note_change(field.name, "is in the file, but the program has removed it");
+    match_.discards_values = true;
     return {};
   }
 

@@ -27,7 +27,7 @@ struct TypePair {
   ValueKind kind = ValueKind::number;
   // record: for each declared field, the position of the stored one, or k_new.
   // choice: for each stored variant, the position of the declared one.
-  // vector, map, now_optional: one part, for the element, the slot or the value.
+  // vector, map, box, now_optional, now_boxed: one part, for the element, the slot or the value.
   std::vector<Part> parts = {};
   Layout stored_layout = Layout::slotted;  // of a container
   Layout declared_layout = Layout::slotted;
@@ -40,7 +40,8 @@ struct TypeMatch {
   std::vector<TypePair> pairs;  // the first is that of the roots
   // The stored descriptors, in which all that the root does not reach are blanked.
   TypeTable stored;
-  std::string first_change;  // a sentence; empty if no difference was found
+  std::string first_change;      // a sentence; empty if no difference was found
+  bool discards_values = false;  // the program has removed a field
 
   // As a JSON Pointer, in which `*` stands for any element or key.
   std::string path_of(std::size_t pair) const;

@@ -5,6 +5,7 @@
 
 #include <array>
 
+#include "base/whole_number.hpp"
 #include "kladde/payload/type_rules.hpp"
 
 namespace varve::kladde::detail {
@@ -50,6 +51,9 @@ TypeShape container_shape(const TypeTable& table, std::uint32_t index) {
       target_of(table, small ? table[index].references[1] : index, TypeKind::pointer);
   const auto packed = target_of(table, target, TypeKind::packed);
   const auto element = target_of(table, packed ? packed : target, TypeKind::sequence);
+  if (target && !small && !packed && !element) {
+    return {ValueKind::box, Layout::slotted, *target};
+  }
   if (!element || (small && (!packed || target_of(table, table[index].references[0],
                                                   TypeKind::sequence) != element))) {
     return {};
@@ -105,6 +109,23 @@ TypeShape shape_in(const TypeTable& table, std::uint32_t index) {
   }
 }
 
+std::optional<std::size_t> fixed_length_of(const TypeTable& table, std::uint32_t index) {
+  constexpr std::string_view k_field_prefix = "bytes_";
+  const Type& type = table[index];
+  if (type.fields.size() != 1 || !type.name.starts_with("FixedBytes<") ||
+      !type.fields.front().name.starts_with(k_field_prefix)) {
+    return std::nullopt;
+  }
+  const TypeShape bytes = shape_in(table, type.fields.front().type);
+  if (bytes.kind != ValueKind::vector || bytes.layout != Layout::slotted ||
+      table[bytes.element].kind != TypeKind::primitive ||
+      table[bytes.element].primitive != Primitive::u8) {
+    return std::nullopt;
+  }
+  return base::whole_number<std::uint32_t>(
+      std::string_view(type.fields.front().name).substr(k_field_prefix.size()));
+}
+
 bool is_optional(const Type& type) {
   return type.variants.size() == 2 && type.variants[0].name == "None" &&
          type.variants[0].fields.empty() && type.variants[1].name == "Some" &&
@@ -134,6 +155,9 @@ std::string in_words(const TypeTable& table, std::uint32_t index) {
         return fmt::format("{} of length {}", type.name == "Array" ? "an array" : "a tuple",
                            type.fields.size());
       }
+      if (fixed_length_of(table, index)) {
+        return type.name;
+      }
       return is_time(type) ? "a time in " + type.fields.front().name : "the struct " + type.name;
     case ValueKind::choice:
       if (is_optional(type)) {
@@ -142,6 +166,8 @@ std::string in_words(const TypeTable& table, std::uint32_t index) {
       return type.name == "Variant" ? "a variant" : "the enum " + type.name;
     case ValueKind::text:
       return "a string";
+    case ValueKind::box:
+      return "a pointer";
     default:
       return *kind == ValueKind::map ? "a map or set" : "a vector";
   }

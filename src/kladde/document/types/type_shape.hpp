@@ -22,15 +22,33 @@ bool is_float(Primitive primitive);
 // Whether `to` has every value of `from`.
 bool widens(Primitive from, Primitive to);
 
-// `now_optional` is no shape: it is for a value that only the program declares as optional.
-enum class ValueKind : std::uint8_t { number, record, choice, text, vector, map, now_optional };
+enum class ValueKind : std::uint8_t {
+  number,
+  record,
+  choice,
+  text,
+  vector,
+  map,
+  box,  // a pointer to one value
+  // These are no shapes. They are for a value that only the program declares as optional, as the
+  // target of a pointer, or as FixedBytes.
+  now_optional,
+  now_boxed,
+  now_fixed_bytes,
+};
 
 struct TypeShape {
   std::optional<ValueKind> kind;    // none for descriptors that no C++ type has
   Layout layout = Layout::slotted;  // of a container
-  std::uint32_t element = 0;        // of a container
+  std::uint32_t element = 0;        // of a container or a box
 };
 TypeShape shape_in(const TypeTable& table, std::uint32_t index);
+
+// The `library` of a path's descriptor in a program. No file has it, because only an opaque type
+// stores that member.
+inline constexpr std::string_view k_path_note = "path";
+// Of a FixedBytes; nullopt for any other type.
+std::optional<std::size_t> fixed_length_of(const TypeTable& table, std::uint32_t index);
 
 bool is_optional(const Type& type);
 // Whether its fields are known by position: a tuple, a pair or an array.

@@ -78,17 +78,22 @@ class ValueConverter {
       const Waiting next = waiting_.back();
       waiting_.pop_back();
       content.clear();
-      VARVE_TRY(convert_elements(*next.pair, next.content, content));
+      if (next.pair->kind == ValueKind::box || next.pair->kind == ValueKind::now_boxed) {
+        Output target{target_, content, false};
+        VARVE_TRY(convert(next.pair->parts.front().pair, next.content, target));
+      } else {
+        VARVE_TRY(convert_elements(*next.pair, next.content.bytes, content));
+      }
       VARVE_TRY(target_.fill(next.id, content));
     }
     return {};
   }
 
  private:
-  // A container that has its id but not yet its elements.
+  // A container or a pointer that has its id but not yet its content.
   struct Waiting {
     const TypePair* pair;
-    base::ByteSpan content;
+    StoredValue content;
     Id id;
   };
 
@@ -125,6 +130,12 @@ class ValueConverter {
         return convert_choice(pair, value, out);
       case ValueKind::now_optional:
         return put_variant(pair, {1, pair.parts.front().pair}, value, out);
+      case ValueKind::box:
+        return convert_box(pair, value, out);
+      case ValueKind::now_boxed:
+        return put_waiting(pair, value, out);
+      case ValueKind::now_fixed_bytes:
+        return put_content(out, Layout::slotted, value.bytes.first(source_.size_of(pair.stored)));
       default:
         return convert_container(pair, value, out);
     }
@@ -167,7 +178,7 @@ class ValueConverter {
   Result<void> put_default(std::size_t index, std::size_t field, std::span<const Encoder> members,
                            Output& out) const {
     const Type& type = declared_[match_.pairs[index].declared];
-    Result<void> done = members.empty() ? no_default_constructor(type.name.c_str())
+    Result<void> done = members.empty() ? no_default_constructor(type.name)
                                         : members[field].encode(out, members[field].value);
     if (!done) {
       done.error().message = "the default value of " + match_.path_of(index) + "/" +
@@ -220,6 +231,19 @@ class ValueConverter {
       VARVE_TRY(convert_elements(pair, content, converted));
       return put_content(out, Layout::small, converted);
     }
+    return put_waiting(pair, {content}, out);
+  }
+
+  Result<void> convert_box(const TypePair& pair, const StoredValue& value, Output& out) {
+    Input in = input_of(value);
+    if (const auto id = static_cast<Id>(take_number(in, sizeof(Id))); id != 0) {
+      return put_waiting(pair, {source_.bytes(id)}, out);
+    }
+    put_number(out, 0, sizeof(Id));  // only another writer leaves a null pointer
+    return {};
+  }
+
+  Result<void> put_waiting(const TypePair& pair, const StoredValue& content, Output& out) {
     VARVE_ASSIGN(const Id id, target_.create({}));
     waiting_.push_back({&pair, content, id});
     put_number(out, id, sizeof id);
@@ -262,12 +286,16 @@ struct MatchedValue {
 
 Result<void> encode_matched(Output& out, const void* erased) {
   const auto& value = *static_cast<const MatchedValue*>(erased);
+  if (out.heap.is_lenient()) {
+    // Only a default value can be invalid, and put_default() has named its path.
+    return fail(ErrorCode::invalid_argument, "path", "the path is known");
+  }
   return ValueConverter(value.source, value.match, value.declared, out.heap).run(out);
 }
 
 }  // namespace
 
-std::unexpected<Error> no_default_constructor(const char* name) {
+std::unexpected<Error> no_default_constructor(std::string_view name) {
   return fail(ErrorCode::unsupported, k_schema_mismatch,
               std::string(name) +
                   " has a new field but no default constructor; add one, or convert the value in a "

@@ -6,7 +6,8 @@
 //   varve.version.N          the version, from open_evolving() or open_versioned()
 //   varve.migrated.OLD.NEW   two fingerprints, for each step that migrate() has run
 //
-// alternative_names.hpp describes one more kind, which belongs to a type and not to a history.
+// alternative_names.hpp describes one more kind, which belongs to a type and not to a history, and
+// earlier_file.hpp one that belongs to a file.
 #pragma once
 
 #include <optional>

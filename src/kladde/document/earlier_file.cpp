@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "kladde/document/earlier_file.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <tuple>
+
+#include "io/access.hpp"
+#include "io/hard_link.hpp"
+#include "io/modified_time.hpp"
+#include "io/warn.hpp"
+#include "kladde/document/heap.hpp"
+#include "kladde/read/reader.hpp"
+
+namespace varve::kladde::detail {
+
+namespace {
+
+constexpr std::int64_t k_second_ns = 1'000'000'000;
+// Arbitrary, and a multiple of the 100 ns that some file systems count in.
+constexpr std::int64_t k_kept_fraction_ns = 1'470'300;
+
+std::string earlier_name(const std::string& name) { return "." + name + ".earlier"; }
+
+// False if the file is open for writing elsewhere.
+Result<bool> is_unwritten(io::File& earlier, const TypeTable& stored) {
+  if (const auto locked = earlier.lock(io::LockKind::shared); !locked) {
+    if (locked.error().code == ErrorCode::locked) {
+      return false;
+    }
+    return std::unexpected(locked.error());
+  }
+  VARVE_ASSIGN(const io::FileIdentity identity, earlier.identity());
+  if (identity.modified_ns % k_second_ns == k_kept_fraction_ns) {
+    return true;
+  }
+  const auto mark = earlier_mark_of(earlier);
+  return mark && std::ranges::count(stored, *mark, &Type::name) != 0;
+}
+
+}  // namespace
+
+std::optional<std::string> earlier_mark_of(const io::File& file) {
+  const auto slots = read_slots(file);
+  const auto identity = file.identity();
+  // A corrupt header may have been the newer one.
+  if (!slots || !identity || !slots->slot[0].valid() || !slots->slot[1].valid()) {
+    return std::nullopt;
+  }
+  const Slot& slot = slots->slot[*slots->governing];
+  PageReader pages(file, identity->size_bytes / k_page_bytes);
+  JournalWalker walker(pages, slot.header.epoch + 1, slot.header.journal_pointer, k_page_bytes);
+  const auto first = walker.next();
+  if (!first || *first || walker.went_on() ||
+      walker.stop_reason() == StopReason::transaction_over_memory) {
+    return std::nullopt;
+  }
+  return "varve:earlier," + std::to_string(slot.header.epoch) + "," +
+         std::to_string(slot.stored_crc);
+}
+
+Result<void> remove_earlier_file(io::Directory& directory, const std::string& name,
+                                 const TypeTable& stored) {
+  const std::string kept = earlier_name(name);
+  const auto found = directory.identity_of(kept);
+  if (!found) {
+    // The name of the document may be too long to have an earlier file.
+    const int reason = found.error().system_errno;
+    if (reason == ENOENT || reason == ENAMETOOLONG) {
+      return {};
+    }
+    return std::unexpected(found.error());
+  }
+  VARVE_ASSIGN(const io::FileIdentity document, directory.identity_of(name));
+  if (found->same_object(document)) {
+    return directory.remove_file(kept);  // a conversion has failed after linking it
+  }
+  if (found->type == io::FileType::regular) {
+    VARVE_ASSIGN(const auto earlier, directory.open_file(kept, io::OpenMode::read));
+    VARVE_ASSIGN(const bool is_spare, is_unwritten(*earlier, stored));
+    if (is_spare) {
+      return directory.remove_file(kept);
+    }
+  }
+  io::warn(directory.path() + "/" + kept,
+           "this file may have been written to since a conversion kept it, so it stays, with any "
+           "erased values; delete it, or later conversions cannot keep their earlier file");
+  return {};
+}
+
+Result<void> keep_earlier_file(io::Directory& directory, const std::string& name,
+                               io::File& document) {
+  VARVE_ASSIGN(const io::FileIdentity identity, document.identity());
+  // Where the time cannot be set, the mark is the only sign.
+  std::ignore = io::set_modified_time(
+      document, identity.modified_ns / k_second_ns * k_second_ns + k_kept_fraction_ns);
+  VARVE_TRY(document.sync());
+  VARVE_TRY(io::hard_link(directory, name, directory, earlier_name(name)));
+  return directory.sync();
+}
+
+Error with_rollback_advice(Error refusal, io::FileSystem& files, const std::string& path,
+                           const std::function<bool(const std::string&)>& can_open) {
+  if (refusal.reason != k_schema_mismatch && refusal.reason != k_unknown_version) {
+    return refusal;
+  }
+  const std::string target = io::resolve_last_component(files, path);
+  const std::string name = io::split_path(target).name;
+  const std::string kept = target.substr(0, target.size() - name.size()) + earlier_name(name);
+  if (files.identity_of(kept) && can_open(kept)) {
+    refusal.message += ". This program can open " + kept +
+                       ", the document from before its last conversion; to roll back, stop the "
+                       "document's other programs and copy that file over the document. All later "
+                       "changes are then lost";
+  }
+  return refusal;
+}
+
+}  // namespace varve::kladde::detail

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "kladde/document/value_path.hpp"
+
+#include <algorithm>
+#include <ranges>
+
+#include "base/text_coding.hpp"
+#include "kladde/document/types/type_shape.hpp"
+
+namespace varve::kladde::detail {
+
+namespace {
+
+// Walks a value in the order of its encoding. Without a `sought` value it stops at the first
+// invalid one.
+class PathSearch {
+ public:
+  PathSearch(const Heap& heap, const RefusedValue* sought) : heap_(heap), sought_(sought) {
+    for (std::uint32_t type = 0; type < heap.table().size(); ++type) {
+      leads_there_.push_back(sought == nullptr ||
+                             can_contain(heap.table(), type, sought->spot_type));
+    }
+  }
+
+  // `bytes` begin the allocation `id`. Nullopt if the search has found nothing.
+  std::optional<std::string> run(Id id, base::ByteSpan bytes, std::uint32_t type) {
+    Cursor cursor{{&heap_, bytes.data(), !heap_.is_fixed(type), 0}, id, bytes};
+    if (!visit(type, cursor)) {
+      return std::nullopt;
+    }
+    std::string path;
+    for (const std::string& step : std::views::reverse(steps_)) {
+      path += step;
+    }
+    return path;
+  }
+
+ private:
+  struct Cursor : Input {
+    Id id;
+    base::ByteSpan allocation;
+    std::size_t offset() const { return static_cast<std::size_t>(at - allocation.data()); }
+  };
+
+  // Escapes the step as a JSON Pointer does. Returns true.
+  bool found_below(std::string_view name) {
+    std::string& step = steps_.emplace_back("/");
+    for (const char c : name) {
+      step += c == '~' ? "~0" : c == '/' ? "~1" : std::string(1, c);
+    }
+    return true;
+  }
+
+  // Passes one value, unless it finds something there.
+  bool visit(std::uint32_t index, Cursor& in) {
+    if (sought_ != nullptr && index == sought_->spot_type && in.id == sought_->spot->id &&
+        in.offset() == sought_->spot->offset) {
+      return true;
+    }
+    const Type& type = heap_.table()[index];
+    if (!leads_there_[index] || type.kind == TypeKind::primitive) {
+      in.at += in.packed ? heap_.packed_length(index, in.allocation.subspan(in.offset()))
+                         : heap_.size_of(index);
+      return false;
+    }
+    if (type.kind == TypeKind::structure) {
+      // A struct outside a vector may have the fields of a slot.
+      const bool is_slot = type.name == "Slot" && !in.packed && is_map_slot(heap_.table(), index);
+      return is_slot ? visit_slot(index, in) : visit_fields(type, in);
+    }
+    return type.kind == TypeKind::enumeration ? visit_variant(index, in)
+                                              : visit_container(index, in);
+  }
+
+  bool visit_fields(const Type& type, Cursor& in) {
+    // Only the encoding has the field of an optional, or of an alternative that is no struct.
+    const bool is_wrapper = type.fields.size() == 1 && type.name.empty() && is_positional(type);
+    return std::ranges::any_of(type.fields, [&](const TypeField& field) {
+      return visit(field.type, in) && (is_wrapper || found_below(field.name));
+    });
+  }
+
+  bool visit_variant(std::uint32_t index, Cursor& in) {
+    const Type& type = heap_.table()[index];
+    const std::byte* const begin = in.at;
+    const auto variant =
+        std::ranges::find(type.variants, take_number(in, type.width), &TypeVariant::discriminant);
+    if (variant == type.variants.end()) {
+      return true;
+    }
+    if (visit(type.references[static_cast<std::size_t>(variant - type.variants.begin())], in)) {
+      return is_optional(type) || found_below(variant->name);
+    }
+    in.at = in.packed ? in.at : begin + heap_.size_of(index);
+    return false;
+  }
+
+  bool visit_slot(std::uint32_t index, Cursor& in) {
+    const std::vector<TypeField>& fields = heap_.table()[index].fields;
+    Cursor part = in;
+    in.at += heap_.size_of(index);
+    if (*part.at++ == std::byte{0}) {
+      return false;
+    }
+    Input key = part;
+    if (visit(fields[1].type, part)) {
+      steps_ = {" (a key)"};
+      return true;
+    }
+    return visit(fields[2].type, part) && found_below(key_text(fields[1].type, key));
+  }
+
+  bool visit_container(std::uint32_t index, Cursor& in) {
+    const TypeShape shape = shape_in(heap_.table(), index);
+    Cursor inner = in;
+    inner.packed = shape.layout != Layout::slotted;
+    if (shape.layout != Layout::small || *in.at == k_spilled) {
+      Input pointer{&heap_, in.at + (shape.layout == Layout::small ? 1 : 0), in.packed, 0};
+      inner.id = static_cast<Id>(take_number(pointer, sizeof(Id)));
+      inner.allocation = heap_.bytes(inner.id);
+    }
+    const base::ByteSpan content = take_content(in, shape.layout);
+    if (shape.kind == ValueKind::text) {
+      return !base::is_utf8(base::as_text(content));
+    }
+    inner.at = content.data();
+    if (++inner.depth > k_max_decoded_depth || !leads_there_[shape.element]) {
+      return false;
+    }
+    for (std::size_t i = 0; inner.at != content.data() + content.size(); ++i) {
+      if (visit(shape.element, inner)) {
+        return shape.kind != ValueKind::vector || found_below(std::to_string(i));
+      }
+    }
+    return false;
+  }
+
+  // Of a valid key. The parts of a compound one are separated by commas.
+  std::string key_text(std::uint32_t index, Input& in) const {
+    const Type& type = heap_.table()[index];
+    if (type.kind == TypeKind::pointer) {
+      const base::ByteSpan bytes = take_content(in, Layout::slotted);
+      return base::is_utf8(base::as_text(bytes)) ? std::string(base::as_text(bytes))
+                                                 : base::to_hex(bytes);
+    }
+    std::string text;
+    if (type.kind == TypeKind::structure) {
+      for (const TypeField& field : type.fields) {
+        text += (&field == type.fields.data() ? "" : ",") + key_text(field.type, in);
+      }
+      return text;
+    }
+    const std::size_t size = heap_.size_of(index);
+    const std::uint64_t number = take_number(in, size);
+    if (type.kind == TypeKind::enumeration) {
+      return std::ranges::find(type.variants, number, &TypeVariant::discriminant)->name;
+    }
+    if (type.primitive >= Primitive::i8 && type.primitive <= Primitive::i64) {
+      const std::size_t unused_bits = 64 - 8 * size;
+      return std::to_string(static_cast<std::int64_t>(number << unused_bits) >> unused_bits);
+    }
+    return std::to_string(number);
+  }
+
+  const Heap& heap_;
+  const RefusedValue* sought_;
+  std::vector<bool> leads_there_;   // by type: whether a value of it can contain what is sought
+  std::vector<std::string> steps_;  // innermost first
+};
+
+std::optional<std::string> path_within(const Heap& heap, Encoder value, std::uint32_t type) {
+  const HeapPointer lenient = heap.lenient_heap();
+  base::Bytes encoded;
+  Output out{*lenient, encoded, !heap.is_fixed(type)};
+  if (!value.encode(out, value.value)) {
+    return std::nullopt;
+  }
+  return PathSearch(*lenient, nullptr).run(0, encoded, type);
+}
+
+}  // namespace
+
+std::unexpected<Error> with_value_path(Error error, const Heap& heap, const RefusedValue& value) {
+  if (error.reason != k_invalid_text && error.reason != k_invalid_enum) {
+    return std::unexpected(std::move(error));
+  }
+  const auto outer = value.spot
+                         ? PathSearch(heap, &value).run(heap.root(), heap.bytes(heap.root()), 0)
+                         : std::string();
+  const auto inner = value.encoder ? path_within(heap, *value.encoder, value.type) : std::string();
+  if (outer && inner) {
+    const std::string path = *outer + value.step + *inner;
+    if (!path.empty()) {
+      error.message.insert(0, (path.starts_with('/') ? "" : "/") + path + ": ");
+    }
+  }
+  return std::unexpected(std::move(error));
+}
+
+}  // namespace varve::kladde::detail

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Writes a document with the file operations of Varve 0.8, whose new files have a dead journal and
+// whose values are overwritten whole. Users have such files, and most kept stories need their
+// layout, because a story's damage hits a random offset.
+#pragma once
+
+#include "base/endian.hpp"
+#include "io/publish.hpp"
+#include "kladde/document/heap.hpp"
+#include "kladde/write/store_core.hpp"
+
+namespace varve::test::earlier_writer {
+
+using namespace kladde;
+
+template <class T>
+struct LocatedRef : Ref<T> {
+  using Ref<T>::location;
+};
+template <class T>
+kladde::detail::Location location_of(const Ref<T>& reference) {
+  return LocatedRef<T>{reference}.location();
+}
+
+inline Result<io::StagedFile> stage(io::Directory& directory, const std::string& name,
+                                    const Header& header) {
+  VARVE_ASSIGN(auto staged, io::StagedFile::take_up(directory, "." + name + ".new"));
+  VARVE_TRY(staged.file().truncate(0));
+  std::array<std::byte, k_slot_count * k_page_bytes> slots{};
+  encode_slot(std::span(slots).first<k_page_bytes>(), header, std::array{std::byte{0}});
+  VARVE_TRY(staged.file().write_at(slots, 0));
+  return staged;
+}
+
+// A header, and a journal with the root and the types. The value of T must be all zeros.
+template <class T>
+Result<void> create(io::FileSystem& files, const std::string& path) {
+  const TypeTable types = Document<T>::types();
+  const Header header{
+      .root_allocation = 1, .schema_table = 2, .root_fingerprint = type_fingerprint(types)};
+  VARVE_ASSIGN(const base::Bytes descriptors, encode_type_table(types));
+  TransactionBody body;
+  body.add({.kind = RecordKind::write, .id = 1}, base::Bytes(kladde::detail::Codec<T>::size));
+  body.add({.kind = RecordKind::write, .id = 2}, descriptors);
+  VARVE_TRY(io::refuse_existing(files, path));
+  const io::SplitPath split = io::split_path(path);
+  VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));
+  VARVE_ASSIGN(auto staged, stage(*directory, split.name, header));
+  JournalWriter journal;
+  journal.begin(header.epoch + 1, header.journal_pointer);
+  std::vector<Extent> extents;
+  VARVE_TRY(journal.append(staged.file(), body.bytes, {}, extents));
+  return staged.publish(split.name, io::Replace::no_under_lock);
+}
+
+template <class M>
+Result<void> put(const Ref<M>& map, const typename M::key_type& key,
+                 const typename M::mapped_type& value) {
+  return kladde::detail::put_entry(location_of(map), kladde::detail::key_view(key),
+                                   kladde::detail::encoder_of(value));
+}
+
+template <class T>
+Result<void> close(Document<T>& document) {
+  VARVE_ASSIGN(Store * store, location_of(document.root()).heap->idle_store());
+  return store->close();
+}
+
+// Commits the heap's allocations and the store's other ones to the empty store at `path`.
+inline Result<void> copy_and_compact(io::FileSystem& files, const std::string& path,
+                                     const kladde::detail::Heap& heap, Store& old,
+                                     const StoreOptions& options) {
+  VARVE_ASSIGN(const auto store, Store::open(files, path, options));
+  Transaction all;
+  for (const Id id : heap.images().ids()) {
+    all.write(id, 0, heap.bytes(id));
+  }
+  for (const Id id : old.ids()) {
+    if (base::Bytes content(old.size(id)); !heap.images().contains(id)) {
+      VARVE_TRY(old.read(id, 0, content));
+      all.write(id, 0, content);
+    }
+  }
+  VARVE_TRY(store->commit(all));
+  store->set_roots(old.roots());
+  VARVE_TRY(store->compact());
+  VARVE_TRY(StoreCore::of(*store).flush_to_both_slots());
+  return store->close();
+}
+
+// `map` is the only one in the document, and a field of its root.
+template <class T, class M>
+Result<void> purge(io::FileSystem& files, Document<T>& document, const Ref<M>& map,
+                   const StoreOptions& options) {
+  const kladde::detail::Location place = location_of(map);
+  kladde::detail::Heap& heap = *place.heap;
+  const std::string path = heap.path();
+  VARVE_ASSIGN(Store * old, heap.idle_store());
+  StoreCore& core = StoreCore::of(*old);
+  VARVE_TRY(core.check_writer());
+  if (const auto stored = heap.stored_schema(); !stored &&
+                                                stored.error().reason == word::type_table &&
+                                                old->exists(old->roots().schema_table)) {
+    VARVE_TRY(heap.store_schema(Document<T>::types()));
+  }
+  {
+    const kladde::detail::Scope undone(heap);
+    if (const Id slots = base::u32le(&heap.bytes(place.id)[place.offset]); slots != 0) {
+      VARVE_TRY(heap.pack_slots(slots, heap.slots_of(place.type).slot_bytes));
+    }
+    const io::SplitPath split = io::split_path(path);
+    VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));
+    VARVE_ASSIGN(const bool is_named, core.file->is_at_path());
+    if (!is_named) {
+      return fail(ErrorCode::invalid_argument, "path", "the path names another file by now");
+    }
+    VARVE_ASSIGN(auto staged,
+                 stage(*directory, split.name, {.epoch = (core.header.epoch | 1) + 1}));
+    VARVE_TRY(staged.file().unlock());
+    VARVE_TRY(copy_and_compact(files, split.parent + "/" + staged.name(), heap, *old, options));
+    VARVE_TRY(staged.publish(split.name, io::Replace::yes));
+  }
+  VARVE_ASSIGN(document, Document<T>::open(files, path, options));
+  return {};
+}
+
+}  // namespace varve::test::earlier_writer

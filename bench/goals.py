@@ -100,6 +100,12 @@ CEILINGS = [
        "times") for keys in ("a million", "ten million")),
     *(("kladde_map", f"processor time, a million structs, {what} over LMDB WRITEMAP", most, "times")
       for what, most in (("total", 1.2), ("longest commit", 4))),
+    *(("kladde_save", f"{row}, 30 MB, time over cereal's", most, "times")
+      for row, most in (("save one float", 0.2), ("insert at the front", 0.2),
+                        ("erase at the front", 0.2), ("change an alternative", 0.2),
+                        ("every cell moves", 1.5), ("one entry of an unordered_map", 1.5),
+                        ("create", 2.5), ("open and get", 1.5))),
+    ("kladde_save", "new file over cereal's, 30 MB", 1.15, "times"),
     *(("cids", f"{command}, {path}, over one CID at a time", most, "times")
       for command, most in (("cat", 0.7), ("CSV", 0.75)) for path in ("avx512", "avx2")),
     ("kladde_map", "processor time, strings after aging, total over LMDB WRITEMAP", 1, "times"),

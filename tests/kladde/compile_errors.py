@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Each ordinary mistake with a document gives one error that explains it.
+"""Each ordinary mistake with a document gives one error that explains it, and its advice compiles.
 
 Usage: compile_errors.py COMPILER INCLUDE_DIRECTORY
 """
 
+import pathlib
 import subprocess
 import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "docs"))
+import pages
 
 PROGRAM = """
 #include <varve/kladde_document.hpp>
@@ -31,15 +35,23 @@ MISTAKES = [
 ]
 
 
-def main() -> None:
+def complaints(standard: str, program: str) -> str:
     compiler, include = sys.argv[1:]
+    command = [compiler, f"-std={standard}", "-fsyntax-only", "-I", include, "-xc++", "-"]
+    return subprocess.run(
+        command, input=program, capture_output=True, text=True, check=False
+    ).stderr
+
+
+def main() -> None:
     for standard, members, expected in MISTAKES:
-        command = [compiler, f"-std={standard}", "-fsyntax-only", "-I", include, "-xc++", "-"]
-        said = subprocess.run(
-            command, input=PROGRAM % members, capture_output=True, text=True, check=False
-        ).stderr
+        said = complaints(standard, PROGRAM % members)
         if said.count("error:") != 1 or expected not in said:
             sys.exit(f"expected one error with {expected!r}, but got:\n{said}")
+    example = pages.block("docs/reference/kladde.md", "Types that you cannot edit", "cpp")
+    use = '\nauto saved = Drawing::open_evolving("drawing")->root().set({});'
+    if said := complaints("c++23", example + use):
+        sys.exit(f"the manual's example does not compile:\n{said}")
 
 
 if __name__ == "__main__":

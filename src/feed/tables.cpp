@@ -87,6 +87,39 @@ void warn_of_changed_names(const FeedOptions& options, const jss::TableSpec& tab
   }
 }
 
+// The advice must neither rename a table of the database, nor add or omit one.
+void warn_of_clashes(const FeedOptions& options, const jss::TableCatalog& catalog,
+                     const serve::NameSet& types, bool has_default_tables) {
+  for (const jss::NameClash& clash : catalog.clashes) {
+    const jss::NamedType& one = types.includes(clash.latter.type) ? clash.latter : clash.former;
+    if (!types.includes(one.type)) {
+      continue;
+    }
+    const auto& earlier = options.database.earlier_names;
+    const std::string& name = earlier.contains(one.type) ? earlier.at(one.type) : one.name;
+    options.record.notify(
+        "warning: " +
+        clash.warning(fmt::format("{}--table {}={}", has_default_tables ? "--table '*' " : "", name,
+                                  one.type)));
+  }
+}
+
+void offer_creation_time(const FeedOptions& options, const jss::TableSpec& table) {
+  const jss::FieldColumn* const column = jss::other_creation_time(table);
+  if (column == nullptr) {
+    return;
+  }
+  const auto names_it = [&](const std::string& chosen) {
+    return chosen == column->name || chosen.ends_with('.' + column->name);
+  };
+  if (std::ranges::none_of(options.database.choice.columns, names_it)) {
+    options.record.notify(fmt::format(
+        "the field createdAt of {} is not a string, so created_at stays null; to get its values, "
+        "pass --columns '*,{}'",
+        table.collection, column->name));
+  }
+}
+
 }  // namespace
 
 Result<void> choose_tables(FeedOptions& options) {
@@ -120,6 +153,7 @@ Result<void> choose_tables(FeedOptions& options) {
     if (const jss::TableSpec* const table = catalog->find(name)) {
       types.names.insert(table->collection);
       warn_of_changed_names(options, *table);
+      offer_creation_time(options, *table);
     } else {  // every recording has the events of the table `accounts`
       auto unused = definitions;
       VARVE_TRY(model::choose_table(jss::format(), name, unused));
@@ -136,6 +170,7 @@ Result<void> choose_tables(FeedOptions& options) {
   for (const std::string& warning : catalog->warnings) {
     options.record.notify("warning: " + warning);
   }
+  warn_of_clashes(options, *catalog, types, given.empty());
   if (options.is_app) {
     warn_of_missing_definitions(*catalog, types, options.record.notify);
   }

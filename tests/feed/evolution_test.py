@@ -345,7 +345,7 @@ class Sqlite(AnyDatabase, Evolving):
         root = self.lexicons
         self.lexicon(PLAY, {}, root / "packages/api/lexicons/org/example")
         self.lexicon(POST, {}, root / "node_modules/other/lexicons")
-        (root / "package.json").write_text("{}")
+        (root / "tsconfig.json").write_text("// with a comment\n{}")
         self.assertTrue(self.feed(code=64).strip().splitlines()[0].endswith(
             f"the folder that has the lexicons: {root}/packages/api/lexicons"))
         self.lexicons = root / "packages/api/lexicons"

@@ -264,7 +264,7 @@ Result<std::vector<model::TypedTable>> list_tables(const model::TypedTables::Opt
   if (const auto pattern = options.find(model::k_types_in_option);
       pattern != options.end() || options.contains(model::k_table_warnings_option)) {
     for (const std::string& text :
-         pattern != options.end() ? catalog->types_in(pattern->second) : catalog->warnings) {
+         pattern != options.end() ? catalog->types_in(pattern->second) : catalog->all_warnings()) {
       tables.push_back({text});
     }
     return tables;

@@ -2,6 +2,7 @@
 #include "jss/lexicon/catalog.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>
@@ -29,6 +30,7 @@ using TableOptions = model::TypedTables::Options;
 
 constexpr std::string_view k_lexicon_note_schema = "varve.lexicons/1";
 constexpr std::size_t k_max_lexicon_tables = 1000;
+constexpr std::size_t k_max_named_files = 10;
 
 bool is_reserved_table(std::string_view name) {
   return name.ends_with("_log") ||
@@ -71,7 +73,9 @@ class CatalogBuilder {
       }
       if (std::ranges::none_of(std::span(documents_).subspan(checked),
                                &LexiconDocument::defines_record)) {
-        return bad_lexicon("the lexicon defines no record: defs.main.type must be \"record\"",
+        return bad_lexicon(documents_.size() == checked && given.files.empty()
+                               ? "this directory has no lexicon"
+                               : "the lexicon defines no record: defs.main.type must be \"record\"",
                            given.path);
       }
       checked = documents_.size();
@@ -80,6 +84,7 @@ class CatalogBuilder {
     warn_of_second_files();
     VARVE_ASSIGN(other_versions_, read_other_versions(input.files->also_valid, documents_));
     list_current_types();
+    warn_of_unread_parts(*input.files);
     for (const auto& [type, versions] : other_versions_) {
       list_earlier_type(type, versions, false);
     }
@@ -186,6 +191,32 @@ class CatalogBuilder {
     }
   }
 
+  // The other versions repeat the current lexicons, and may have been named together with them.
+  void warn_of_unread_parts(const LexiconInput& files) {
+    std::set<std::string> warnings;
+    for (const auto* const paths : {&files.current, &files.also_valid}) {
+      for (const LexiconPath& given : *paths) {
+        const std::size_t named = std::min(given.skipped.size(), k_max_named_files);
+        if (named != 0) {
+          warnings.insert(fmt::format("skipped what is not a lexicon: {}{}",
+                                      fmt::join(std::span(given.skipped).first(named), ", "),
+                                      named < given.skipped.size() ? " and more" : ""));
+        }
+      }
+    }
+    std::set<const Rules*> all{catalog_.rules.get()};
+    for (const auto& [type, versions] : other_versions_) {
+      for (const auto& rules : versions) {
+        all.insert(rules.get());
+      }
+    }
+    all.erase(nullptr);
+    for (const Rules* const rules : all) {
+      warnings.insert(rules->warnings().begin(), rules->warnings().end());
+    }
+    catalog_.warnings.insert(catalog_.warnings.end(), warnings.begin(), warnings.end());
+  }
+
   Result<void> add_fixed_tables() {
     for (const TableSpec& builtin : builtin_tables()) {
       const bool is_displaced = std::ranges::any_of(fixed_, [&](const NamedType& one) {
@@ -261,10 +292,7 @@ class CatalogBuilder {
     const TableSpec* const rival = catalog_.find(brief);
     if (warns && rival != nullptr && !rival->is_builtin && !is_repeated &&
         std::ranges::count(fixed_, brief, &NamedType::name) == 0) {
-      catalog_.warnings.push_back(
-          fmt::format("{} and {} have the same short name; unless they already have names, {} is "
-                      "the table of the former, and {} that of the latter",
-                      rival->collection, type, brief, name));
+      catalog_.clashes.push_back({{brief, rival->collection}, {name, type}});
     }
     return name;
   }
@@ -319,6 +347,22 @@ Result<std::shared_ptr<const TableCatalog>> TableCatalog::read(const TableOption
     last = {std::move(input), std::make_shared<const TableCatalog>(std::move(built))};
   }
   return last.second;
+}
+
+std::string NameClash::warning(std::string_view options) const {
+  return fmt::format(
+      "{} and {} have the same short name; unless they already have names, {} is the table of the "
+      "former, and {} that of the latter; to end this warning, pass {}",
+      former.type, latter.type, former.name, latter.name, options);
+}
+
+std::vector<std::string> TableCatalog::all_warnings() const {
+  std::vector<std::string> all = warnings;
+  for (const NameClash& clash : clashes) {
+    all.push_back(
+        clash.warning(fmt::format("--table {}={}", clash.former.name, clash.former.type)));
+  }
+  return all;
 }
 
 const TableSpec* TableCatalog::find(std::string_view name) const {

@@ -30,9 +30,19 @@ struct NamedType {
   bool is_builtin = false;  // it has the columns of the built-in table, not those of a lexicon
 };
 
+// Two record types whose NSIDs end alike. A fixed name for either one ends the clash.
+struct NameClash {
+  NamedType former;  // it has the short name
+  NamedType latter;
+
+  // `options` end the warning.
+  std::string warning(std::string_view options) const;
+};
+
 struct TableCatalog {
-  std::vector<TableSpec> tables;  // the built-in ones first
-  std::vector<std::string> warnings = {};
+  std::vector<TableSpec> tables;           // the built-in ones first
+  std::vector<std::string> warnings = {};  // except those of the clashes
+  std::vector<NameClash> clashes = {};
   LexiconDocuments documents = {};
   std::shared_ptr<const Rules> rules = nullptr;  // null without documents
   bool is_app = false;
@@ -43,6 +53,8 @@ struct TableCatalog {
   static Result<std::shared_ptr<const TableCatalog>> read(
       const model::TypedTables::Options& options);
 
+  // Including those of the clashes.
+  std::vector<std::string> all_warnings() const;
   // By name, or the first of an NSID. Null if there is none.
   const TableSpec* find(std::string_view name) const;
   // The record types that match "org.example.*". For "*", those that the lexicons define, and for

@@ -2,6 +2,7 @@
 // Lexicons as they are read from files: the JSON documents that define the AT Protocol's types.
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,8 +32,19 @@ struct LexiconFile {
   friend bool operator==(const LexiconFile&, const LexiconFile&) = default;
 };
 
-// Reads a file, or all `.json` files below a directory, in the order of their names.
-Result<std::vector<LexiconFile>> read_lexicon_files(io::FileSystem& files, const std::string& path);
+// A file or a directory that an option names.
+struct LexiconPath {
+  std::string path;
+  std::vector<LexiconFile> files = {};
+  std::vector<std::string> skipped = {};  // the paths below it that are plainly not lexicons
+  friend bool operator==(const LexiconPath&, const LexiconPath&) = default;
+};
+
+// Reads a file, or all `.json` files below a directory, in the order of their names. Below a
+// directory, it leaves out whatever one of the paths `excluded` names. It also skips each JSON
+// object that has no key of a lexicon, and the node_modules next to such a package.json.
+Result<LexiconPath> read_lexicon_files(io::FileSystem& files, const std::string& path,
+                                       std::span<const std::string> excluded);
 
 std::unexpected<Error> bad_lexicon(std::string why, const std::string& path);
 

@@ -89,15 +89,15 @@ std::unexpected<Error> with_folder_advice(Error error, const std::string& path) 
   return std::unexpected(std::move(error));
 }
 
-Result<std::vector<LexiconPath>> read_lexicon_paths(const model::TypedTables::Options& options,
-                                                    const char* option) {
+Result<std::vector<LexiconPath>> read_lexicon_paths(std::span<const std::string> given,
+                                                    std::span<const std::string> excluded) {
   std::vector<LexiconPath> paths;
-  for (const std::string& path : model::option_values(options, option)) {
-    auto files = read_lexicon_files(io::posix_file_system(), path);
+  for (const std::string& path : given) {
+    auto files = read_lexicon_files(io::posix_file_system(), path, excluded);
     if (!files) {
       return with_folder_advice(std::move(files).error(), path);
     }
-    paths.push_back({path, *std::move(files)});
+    paths.push_back(*std::move(files));
   }
   return paths;
 }
@@ -114,8 +114,9 @@ Result<std::shared_ptr<const LexiconInput>> read_lexicon_input(
     }
   }
   LexiconInput input;
-  VARVE_ASSIGN(input.current, read_lexicon_paths(options, "lexicon"));
-  VARVE_ASSIGN(input.also_valid, read_lexicon_paths(options, model::k_also_valid_option));
+  const std::vector<std::string> others = model::option_values(options, model::k_also_valid_option);
+  VARVE_ASSIGN(input.current, read_lexicon_paths(model::option_values(options, "lexicon"), others));
+  VARVE_ASSIGN(input.also_valid, read_lexicon_paths(others, {}));
   return std::make_shared<const LexiconInput>(std::move(input));
 }
 

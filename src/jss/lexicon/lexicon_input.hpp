@@ -11,14 +11,8 @@
 
 namespace varve::jss {
 
-struct LexiconPath {
-  std::string path;
-  std::vector<LexiconFile> files;
-  friend bool operator==(const LexiconPath&, const LexiconPath&) = default;
-};
-
 struct LexiconInput {
-  std::vector<LexiconPath> current;
+  std::vector<LexiconPath> current;  // without what the other paths name within them
   std::vector<LexiconPath> also_valid;
   friend bool operator==(const LexiconInput&, const LexiconInput&) = default;
 };

@@ -20,6 +20,7 @@ namespace varve::jss {
 namespace {
 
 constexpr std::size_t k_max_lexicon_columns = 1000;  // SQLite allows 2,000
+constexpr std::string_view k_creation_field = "createdAt";
 // The columns of every table, and names to which SQL or the exports give a meaning.
 constexpr std::array<std::string_view, 10> k_reserved_columns{
     "uri",  "did",        "seq",       "witnessed_at", "kind",
@@ -136,7 +137,33 @@ void complete_column(const TableSpec& table, FieldColumn& column, std::vector<Fi
   }
 }
 
+// The column created_at takes only a text.
+void offer_other_creation_time(TableSpec& table, const JsonMembers& properties) {
+  const Rule::Part* const part = table.rules->property(table.collection, k_creation_field);
+  const auto property =
+      std::ranges::find(properties, k_creation_field, &JsonMembers::value_type::first);
+  if (part == nullptr || property == properties.end()) {
+    return;
+  }
+  const Rule& rule = table.rules->rule(part->rule);
+  if (rule.kind == Rule::Kind::string || rule.kind == Rule::Kind::anything) {
+    return;
+  }
+  FieldColumn column = referenced_column(k_creation_field, rule)
+                           .value_or(property_column(k_creation_field, property->second));
+  choose_free_name(table, column);
+  table.on_request.push_back(std::move(column));
+}
+
 }  // namespace
+
+const FieldColumn* other_creation_time(const TableSpec& table) {
+  const auto found = std::ranges::find_if(table.on_request, [](const FieldColumn& column) {
+    return !column.paths.empty() && !column.paths.front().empty() &&
+           column.paths.front().front() == k_creation_field;
+  });
+  return found != table.on_request.end() ? &*found : nullptr;
+}
 
 void add_app_columns(TableSpec& table) {
   std::vector<FieldColumn> added{{"rkey", FieldColumn::Type::rkey, {}}};
@@ -188,7 +215,7 @@ Result<TableSpec> lexicon_table(std::string name, const LexiconDocument& documen
   TableSpec table = plain_table(std::move(name), document.id);
   std::vector<std::pair<std::size_t, FieldColumn>> plain;  // with the index of the JSON column
   for (const auto& [key, property] : *properties) {
-    if (key == "createdAt" || key == k_each_element) {
+    if (key == k_creation_field || key == k_each_element) {
       continue;
     }
     FieldColumn column = property_column(key, property);
@@ -212,6 +239,7 @@ Result<TableSpec> lexicon_table(std::string name, const LexiconDocument& documen
     }
     table.on_request.push_back(std::move(column));
   }
+  offer_other_creation_time(table, *properties);
   return table;
 }
 

@@ -20,6 +20,9 @@ std::string snake_case(std::string_view name);
 Result<TableSpec> lexicon_table(std::string name, const LexiconDocument& document,
                                 const std::shared_ptr<const Rules>& rules, bool is_app);
 
+// The column on request for a field `createdAt` that is not a string. Null if there is none.
+const FieldColumn* other_creation_time(const TableSpec& table);
+
 // Gives the finished table of an application its lexicon's defaults, marks its references, and
 // appends the columns on request for the record's key and the CIDs of strong references and blobs.
 void add_app_columns(TableSpec& table);

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/lexicon/rules.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <utility>
 
 #include "base/checksum.hpp"
@@ -29,46 +32,91 @@ std::string absolute_name(std::string_view id, std::string_view reference) {
       definition_name(std::string(reference.starts_with('#') ? id : "").append(reference)));
 }
 
-Rule::Range range_of(const NoteValue& node, const char* least, const char* most) {
-  return {node[least].as<std::int64_t>().value_or(INT64_MIN),
-          node[most].as<std::int64_t>().value_or(INT64_MAX)};
-}
+// Reads the constraints of one node, and notes those that it cannot apply.
+class ConstraintReader {
+ public:
+  explicit ConstraintReader(const NoteValue& node) : node_(node) {}
 
-// Nullopt unless the value is of that kind.
-std::optional<std::string> choice_text(const NoteValue& value, Rule::Kind kind) {
-  if (const auto text = value.as<std::string_view>(); text && kind == Rule::Kind::string) {
-    return std::string(*text);
-  }
-  if (const auto number = value.as<std::int64_t>(); number && kind == Rule::Kind::integer) {
-    return std::to_string(*number);
-  }
-  if (const auto flag = value.as<bool>(); flag && kind == Rule::Kind::boolean) {
-    return *flag ? "1" : "0";
-  }
-  return std::nullopt;
-}
-
-Rule own_constraints(const NoteValue& node) {
-  Rule rule{rule_kind(node["type"].text())};
-  rule.range = rule.kind == Rule::Kind::integer ? range_of(node, "minimum", "maximum")
-                                                : range_of(node, "minLength", "maxLength");
-  rule.graphemes = range_of(node, "minGraphemes", "maxGraphemes");
-  rule.format = find_string_format(node["format"].text());
-  rule.default_value = choice_text(node["default"], rule.kind);
-  rule.is_closed = node["closed"].as<bool>().value_or(false);
-  const bool has_enum = node["enum"].is_array() && rule.kind != Rule::Kind::boolean;
-  const auto constant = choice_text(node["const"], rule.kind);
-  if (!has_enum && !constant) {
+  Rule read() {
+    Rule rule{rule_kind(node_["type"].text())};
+    rule.range = rule.kind == Rule::Kind::integer ? range_of("minimum", "maximum")
+                                                  : range_of("minLength", "maxLength");
+    rule.graphemes = range_of("minGraphemes", "maxGraphemes");
+    rule.format = find_string_format(node_["format"].text());
+    rule.default_value = choice_text(node_["default"], rule.kind);
+    rule.is_closed = node_["closed"].as<bool>().value_or(false);
+    note_unless("closed", node_["closed"].as<bool>().has_value());
+    note_unless("required", node_["required"].is_array());
+    const bool has_enum = node_["enum"].is_array() && rule.kind != Rule::Kind::boolean;
+    const auto constant = choice_text(node_["const"], rule.kind);
+    note_unless("enum", has_enum);
+    note_unless("const", constant.has_value());
+    if (!has_enum && !constant) {
+      return rule;
+    }
+    auto& choices = rule.choices.emplace();
+    for (const NoteValue& value : has_enum ? node_["enum"].items() : std::vector{node_["const"]}) {
+      auto text = choice_text(value, rule.kind);
+      note_unless("enum", text.has_value());
+      if (text && (!constant || text == constant)) {
+        choices.insert(*std::move(text));
+      }
+    }
     return rule;
   }
-  auto& choices = rule.choices.emplace();
-  for (const NoteValue& value : has_enum ? node["enum"].items() : std::vector{node["const"]}) {
-    if (auto text = choice_text(value, rule.kind); text && (!constant || text == constant)) {
-      choices.insert(*std::move(text));
+
+  std::set<std::string> unread;  // keys
+  bool has_converted = false;    // a number that is not written as a 64-bit integer
+
+ private:
+  void note_unless(const char* key, bool is_read) {
+    if (!is_read && node_[key].as<simdjson::dom::element>()) {
+      unread.emplace(key);
     }
   }
-  return rule;
-}
+
+  // JavaScript has one type of number, so 5.0 is 5 to Bluesky's library.
+  std::optional<std::int64_t> integer_of(const NoteValue& value, double (*round)(double)) {
+    if (const auto exact = value.as<std::int64_t>()) {
+      return exact;
+    }
+    const auto number = value.as<double>();
+    if (!number) {
+      return std::nullopt;
+    }
+    has_converted = true;
+    constexpr double k_beyond_int64 = 0x1p63;
+    if (std::abs(*number) >= k_beyond_int64) {
+      return *number < 0 ? INT64_MIN : INT64_MAX;
+    }
+    return static_cast<std::int64_t>(round(*number));
+  }
+
+  Rule::Range range_of(const char* least, const char* most) {
+    const auto low = integer_of(node_[least], [](double number) { return std::ceil(number); });
+    const auto high = integer_of(node_[most], [](double number) { return std::floor(number); });
+    note_unless(least, low.has_value());
+    note_unless(most, high.has_value());
+    return {low.value_or(INT64_MIN), high.value_or(INT64_MAX)};
+  }
+
+  // Nullopt unless the value is of that kind.
+  std::optional<std::string> choice_text(const NoteValue& value, Rule::Kind kind) {
+    if (const auto text = value.as<std::string_view>(); text && kind == Rule::Kind::string) {
+      return std::string(*text);
+    }
+    const auto number = value.as<double>();
+    if (number && std::trunc(*number) == *number && kind == Rule::Kind::integer) {
+      return std::to_string(integer_of(value, [](double whole) { return whole; }).value_or(0));
+    }
+    if (const auto flag = value.as<bool>(); flag && kind == Rule::Kind::boolean) {
+      return *flag ? "1" : "0";
+    }
+    return std::nullopt;
+  }
+
+  const NoteValue& node_;
+};
 
 std::set<std::string, std::less<>> listed_names(const NoteValue& list) {
   std::set<std::string, std::less<>> names;
@@ -106,6 +154,11 @@ Rules::Rules(const LexiconDocuments& documents) {
                             .digest = base::xxh3_64(base::as_bytes(json_of(node)))};
       definition.rule = compile(node["type"].text() == "record" ? node["record"] : node,
                                 document.id, 0, definition);
+      for (const std::string& key : definition.unread) {
+        warnings_.push_back(fmt::format(
+            "{}: a `{}` in the definition {} has a value of the wrong type, which is ignored",
+            document.path, key, name));
+      }
       definitions_.emplace(absolute_name(document.id, std::string("#").append(name)),
                            std::move(definition));
     }
@@ -115,10 +168,14 @@ Rules::Rules(const LexiconDocuments& documents) {
 
 std::size_t Rules::compile(const NoteValue& node, std::string_view id, unsigned depth,
                            Definition& owner) {
-  Rule rule = own_constraints(node);
+  ConstraintReader constraints(node);
+  Rule rule = constraints.read();
   if (rule.kind == Rule::Kind::anything || depth == k_max_definition_depth) {
     return 0;
   }
+  owner.unread.merge(constraints.unread);
+  // Release 0.8 ignored such a number, so the rows that it has checked must be checked again.
+  owner.digest += constraints.has_converted ? 1 : 0;
   const auto refer = [&](const NoteValue& reference) {
     return *owner.references.insert(absolute_name(id, reference.text())).first;
   };

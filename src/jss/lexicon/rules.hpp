@@ -76,6 +76,7 @@ class Rules {
     std::string key = {};  // of a record
     std::uint64_t digest = 0;
     std::set<std::string> references = {};
+    std::set<std::string> unread = {};  // the keys of the constraints that cannot be applied
   };
   // Null if it is missing.
   const Definition* find(std::string_view name) const;
@@ -89,6 +90,8 @@ class Rules {
   const Rule& target(std::string_view id, std::string_view reference) const;
   // The names of a definition and of all that it depends on, including the missing ones.
   std::set<std::string> closure(const std::string& name) const;
+  // One for each such key of each definition.
+  const std::vector<std::string>& warnings() const { return warnings_; }
 
  private:
   std::size_t compile(const NoteValue& node, std::string_view id, unsigned depth,
@@ -99,6 +102,7 @@ class Rules {
   std::vector<Rule> rules_{Rule()};  // the first allows anything
   std::map<std::string, Definition, std::less<>> definitions_;
   std::map<std::string, LexiconDocument, std::less<>> documents_;
+  std::vector<std::string> warnings_;
 };
 
 }  // namespace varve::jss

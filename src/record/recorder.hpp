@@ -94,6 +94,7 @@ class Recorder {
     };
     std::uint64_t next_seq = 0;
     Stage stage = Stage::ahead;
+    bool is_marked = false;  // the host has said that it has sent all wanted events before it
   };
 
   // Times are steady ones, except `opened_at_us`.
@@ -170,6 +171,8 @@ class Recorder {
   Flow<bool> skips_only_filtered_events(std::optional<std::uint64_t> end_seq);
   Flow<> watch_stated_end(const SilenceFacts& facts);
   bool is_at_stated_end() const;
+  bool is_replay_over(const SilenceFacts& facts) const;
+  void report_wait();
   bool has_caught_up() const;
 
   Flow<> backfill();
@@ -242,6 +245,7 @@ class Recorder {
   std::optional<model::Gap> last_gap_;
   bool reported_unknown_key_ = false;
   bool reported_late_start_ = false;
+  bool reported_wait_ = false;
 };
 
 Error source_error(int number, const char* reason, std::string message, const std::string& host);

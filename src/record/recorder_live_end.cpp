@@ -6,7 +6,10 @@
 // it has passed that event, or pauses with nothing wanted before it.
 //
 // On an idle server, each of those steps is a wait. `varve serve` therefore states where its log
-// ends, which spares a run that stops there both the live event and the pause.
+// ends, which spares a run that stops there both the live event and the pause. It also marks that
+// place in the stream. If it is too old to do so, a probe reads what the filter has left out.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstdint>
 #include <optional>
@@ -69,18 +72,19 @@ Flow<> Recorder::watch_live_end(const RowMark& event) {
 Flow<bool> Recorder::skips_only_filtered_events(std::optional<std::uint64_t> end_seq) {
   const std::uint64_t seq = position_.seq().value_or(0);
   const std::uint64_t live_seq = end_seq.value_or(UINT64_MAX);
-  // Until the first wanted event, the cursor is a time, which no event need follow.
-  const bool is_by_time = seq == 0 && !position_.has_rows() && position_.overlap() == nullptr &&
-                          connection_.cursor >= k_min_time_cursor;
-  if ((seq == 0 && !is_by_time) || live_seq == 0) {
+  // Until the first wanted event, the cursor is a time or the first seq, which no event need
+  // follow.
+  const bool is_at_start = seq == 0 && !position_.has_rows() && position_.overlap() == nullptr &&
+                           connection_.cursor.has_value();
+  if ((seq == 0 && !is_at_start) || live_seq == 0) {
     return false;
   }
-  bool is_at_end = is_by_time;
+  bool is_at_end = is_at_start;
   std::uint64_t first_seq = seq;
   std::int64_t unwanted_until_us = 0;
   const auto is_skipped = [&](const jss::Event& event) {
     first_seq = first_seq == 0 ? event.seq : first_seq;
-    const bool is_recorded = !is_by_time && event.seq <= seq;
+    const bool is_recorded = !is_at_start && event.seq <= seq;
     is_at_end = is_recorded || event.seq >= live_seq ||
                 (event.seq != 0 && event.seq < first_seq + k_max_skipped_seqs &&
                  !filter_.rows().wants(event.kind, event.did, event.collection));
@@ -90,7 +94,7 @@ Flow<bool> Recorder::skips_only_filtered_events(std::optional<std::uint64_t> end
     }
     return is_at_end && event.seq < live_seq - 1;
   };
-  const std::optional<std::uint64_t> cursor = is_by_time ? connection_.cursor : std::optional(seq);
+  const std::optional<std::uint64_t> cursor = is_at_start ? connection_.cursor : std::optional(seq);
   VARVE_ASSIGN(const bool has_stopped,
                host().subscriber.sample(cursor, k_anchor_wait_us, is_skipped));
   if (!is_at_end || (!has_stopped && end_seq)) {
@@ -98,7 +102,7 @@ Flow<bool> Recorder::skips_only_filtered_events(std::optional<std::uint64_t> end
   }
   // A visit to another server may end before vouch(). Unless the note says how far it has read, the
   // next server would have to reach back to the last row, and a younger one would leave a gap.
-  if (options_.switch_source && !is_by_time && !position_.has_jumped() &&
+  if (options_.switch_source && !is_at_start && !position_.has_jumped() &&
       unwanted_until_us > position_.note().quiet_until_us) {
     VARVE_TRY(position_.set_quiet_until(unwanted_until_us, false));
   }
@@ -108,7 +112,14 @@ Flow<bool> Recorder::skips_only_filtered_events(std::optional<std::uint64_t> end
 // During any pause, however short. If it fails, the usual waits decide.
 Flow<> Recorder::watch_stated_end(const SilenceFacts& facts) {
   std::optional<StatedEnd>& end = connection_.stated_end;
-  if (!end || end->stage != StatedEnd::Stage::ahead || !facts.is_checked || facts.is_seeking) {
+  if (!end || is_at_stated_end() || !facts.is_checked || facts.is_seeking) {
+    return {};
+  }
+  // A visit to another server needs the probe all the same, which notes how far it has read.
+  if (end->is_marked && (!options_.switch_source || end->stage == StatedEnd::Stage::probed)) {
+    end->stage = StatedEnd::Stage::reached;
+  }
+  if (end->stage != StatedEnd::Stage::ahead) {
     return {};
   }
   const std::optional<std::uint64_t> seq = position_.seq();
@@ -125,6 +136,21 @@ bool Recorder::is_at_stated_end() const {
   return connection_.stated_end && connection_.stated_end->stage == StatedEnd::Stage::reached;
 }
 
+// A rewind that has met no recorded event yet needs its usual waits.
+bool Recorder::is_replay_over(const SilenceFacts& facts) const {
+  return is_at_stated_end() ||
+         (connection_.stated_end && connection_.stated_end->is_marked && !facts.is_seeking);
+}
+
+void Recorder::report_wait() {
+  if (options_.catch_up && !std::exchange(reported_wait_, true)) {
+    options_.notify(fmt::format(
+        "{} does not say where its replay ends, so --catch-up waits until it has passed a live "
+        "event, or until no event has matched for {} s (--timeout)",
+        host().name, std::chrono::ceil<std::chrono::seconds>(options_.silence).count()));
+  }
+}
+
 // During a pause of a stream that is known to continue the archive.
 Flow<> Recorder::watch_live_end(const SilenceFacts& facts) {
   if (connection_.is_live || !needs_live_end()) {
@@ -133,6 +159,9 @@ Flow<> Recorder::watch_live_end(const SilenceFacts& facts) {
   if (!connection_.cursor || is_at_stated_end() || (facts.is_filtered && facts.is_long)) {
     connection_.is_live = true;  // it is known to be there, or the replay has had its time
     return {};
+  }
+  if (facts.is_filtered) {
+    report_wait();
   }
   VARVE_TRY(find_live_event());
   if (!facts.is_filtered) {

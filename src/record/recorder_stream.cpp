@@ -7,6 +7,7 @@
 
 #include "base/json_writer.hpp"
 #include "jss/commands/set_aside.hpp"
+#include "jss/payload/end_mark.hpp"
 #include "record/recorder.hpp"
 
 namespace varve::serve {
@@ -41,7 +42,8 @@ Flow<> Recorder::stream() {
                            ? k_min_time_cursor
                            : choose_cursor();
   const std::int64_t local_us = world_.environment.now_us();
-  auto connected = host().subscriber.connect(filter_.request(), connection_.cursor);
+  auto connected =
+      host().subscriber.connect(filter_.request(), connection_.cursor, options_.catch_up);
   if (!connected && connected.error().cause == Cause::too_old && position_.overlap() != nullptr &&
       !position_.seq()) {
     attempt_.outdated = true;
@@ -53,6 +55,7 @@ Flow<> Recorder::stream() {
     archive_.saw_server_time(connection_.opened_at_us);
   }
   host().names_gaps = messages->next_seq.has_value();
+  host().was_empty = messages->next_seq == 1U;
   if (messages->next_seq) {
     VARVE_TRY(check_time_cursor(*messages->next_seq));
   }
@@ -219,7 +222,9 @@ Flow<> Recorder::take_notice(const StreamChunk::Other& other) {
   using Kind = StreamChunk::Other::Kind;
   switch (other.kind) {
     case Kind::info:
-      if (other.name != "OutdatedCursor") {
+      if (other.name == jss::k_end_mark_name && connection_.stated_end) {
+        connection_.stated_end->is_marked = true;
+      } else if (other.name != "OutdatedCursor") {
         options_.notify("the server says: " + other.name + ": " + other.text);
       } else if (const Overlap* const overlap = position_.overlap(); !attempt_.skips_gap) {
         // A rewind may be too long for the stream and still reach the last row.
@@ -302,7 +307,7 @@ Flow<> Recorder::take_silence() {
   const std::int64_t quiet_us = world_.steady_us() - connection_.active_us;
   const SilenceFacts facts = silence_facts(quiet_us);
   VARVE_TRY(watch_stated_end(facts));
-  if (!facts.is_idle && !facts.is_long && quiet_us < k_anchor_wait_us && !is_at_stated_end()) {
+  if (!facts.is_idle && !facts.is_long && quiet_us < k_anchor_wait_us && !is_replay_over(facts)) {
     return {};
   }
   switch (judge_silence(facts)) {
@@ -319,7 +324,8 @@ Flow<> Recorder::take_silence() {
     case SilenceRuling::check_source:
       VARVE_TRY(check_start(std::nullopt));
       VARVE_TRY(check_place_by_stream(nullptr));
-      if (!attempt_.skips_gap && connection_.cursor) {
+      if (!attempt_.skips_gap && connection_.cursor &&
+          (!host().was_empty || position_.has_rows())) {
         VARVE_TRY(check_stream(std::nullopt));
       }
       connection_.checked = true;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/whole_number.hpp"
+#include "jss/payload/end_mark.hpp"
 #include "serve/stream_options.hpp"
 
 namespace varve::serve {
@@ -103,6 +104,7 @@ std::expected<StreamRequest, StreamRefusal> parse_v2(const HttpRequest& request,
     return RefusedStream(std::move(filter).error());
   }
   out.filter.rows = *std::move(filter);
+  out.marks_end = request.header(jss::k_end_mark_header) != nullptr;
   if (const std::string* text = given(request, "maxMessageSizeBytes")) {
     const auto limit = base::whole_number<std::uint32_t>(*text);
     if (!limit) {

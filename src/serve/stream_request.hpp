@@ -34,6 +34,7 @@ struct StreamRequest {
   StreamFilter filter;
   std::optional<std::int64_t> cursor;  // 0 and up
   bool require_hello = false;          // v1: send nothing before an options_update came
+  bool marks_end = false;              // v2: see jss/payload/end_mark.hpp
 };
 
 // Why there is no stream: told with status 400 before the upgrade.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "jss/codec/block_builder.hpp"
+#include "jss/payload/end_mark.hpp"
 #include "serve/stream_options.hpp"
 
 #include "model/cursor.hpp"
@@ -50,7 +51,7 @@ void StreamSession::run(WebSocket& socket) {
   begin_pace();
   bool going = greet() && find_start();
   begin_pace();  // until now the client may have been waited for, or the archive searched
-  while (going && socket.open()) {
+  while (going && socket.open() && mark_end_if_due()) {
     StreamTail::News news = tail_.next(lineage_, next_seq_, limits_.wait);
     switch (news.kind) {
       case StreamTail::News::Kind::block:
@@ -112,6 +113,15 @@ bool StreamSession::find_start() {
       return fail_with(found.error());
     }
   }
+}
+
+bool StreamSession::mark_end_if_due() {
+  if (next_seq_ < end_seq_ || !std::exchange(request_.marks_end, false)) {
+    return true;
+  }
+  maker_.wrap(stream_info_text(jss::k_end_mark_name, "all later events are live"), request_.form,
+              frame_);
+  return socket_->send(frame_.data, request_.form.dictionary >= 0).has_value();
 }
 
 bool StreamSession::listen(milliseconds wait) {

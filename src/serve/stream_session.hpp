@@ -58,6 +58,7 @@ class StreamSession {
   // Each: true to go on.
   bool greet();
   bool find_start();
+  bool mark_end_if_due();
   bool listen(std::chrono::milliseconds wait);
   bool take_message(const WebSocket::Message& message);
   bool serve_kept(LiveBlock& block);
@@ -84,7 +85,8 @@ class StreamSession {
   StreamReader reader_;
   StreamFrame frame_;
   WebSocket* socket_ = nullptr;
-  std::uint64_t next_seq_;  // the least that is still to be sent
+  std::uint64_t next_seq_;                          // the least that is still to be sent
+  const std::uint64_t end_seq_ = tail_.next_seq();  // the replay ends before it
   bool heard_hello_ = false;
   int attempts_ = 0;
   StreamLimits::Clock::time_point listened_at_;

@@ -46,6 +46,16 @@ Result<void> HistoryFetch::find_tip(std::uint64_t sealed_seq) {
     return true;
   };
   const auto note_one = [&](const jss::Event& event) { return !note(event); };
+  // That spares an idle server two waits, unless its last event is gone.
+  if (terms_.server_names_gaps) {
+    VARVE_ASSIGN(const auto next_seq, server_.stated_next_seq());
+    if (next_seq > 1U) {
+      VARVE_ASSIGN(const bool has_last, server_.sample(*next_seq - 1, k_anchor_wait_us, note_one));
+      if (has_last) {
+        return {};
+      }
+    }
+  }
   std::int64_t until_us = INT64_MIN;  // a server that still replays by then may be busy after all
   bool has_gone_back = false;
   // An idle server is at its end if it replays a known event and nothing after it.

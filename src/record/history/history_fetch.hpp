@@ -51,7 +51,7 @@ class HistoryFetch {
     bool takes_bootstrap = true;
     std::optional<std::int64_t> live_since_us = {};  // if the recording began with the next event
     std::vector<std::string> spares = {};            // the command's other servers, for the advice
-    bool server_names_gaps = false;
+    bool server_names_gaps = false;                  // such a server also states where its log ends
   };
 
   // The references outlive the object.

@@ -39,6 +39,9 @@ Result<void> HistoryKeeper::begin_order(const RecordHost& host) {
   if (order.spans.empty() || needs_accounts) {
     return finish_order({.complete_since_us = INT64_MAX});
   }
+  if (host.was_empty && counters_.last_seq == 0) {
+    return finish_order({});  // nothing was missed, and a fetch would find no event to end at
+  }
   const std::int64_t until_us = std::ranges::max(order.spans, {}, &TimeSpan::until_us).until_us;
   const SpanRequest request{{}, false, covered_after(recorded_), host.name, std::move(order.spans)};
   VARVE_ASSIGN(const auto first_segment, first_segment_of(archive_));

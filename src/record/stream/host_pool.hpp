@@ -19,7 +19,8 @@ struct RecordHost {
   std::string name;                      // its base address
   std::vector<std::string> spares = {};  // the names of the other hosts
   bool has_listed_archive = false;
-  bool names_gaps = false;       // it is `varve serve`, whose streams end at a gap
+  bool names_gaps = false;  // it is `varve serve`, whose streams end at a gap
+  bool was_empty = false;   // at the last connection, it stated that its log had never had an event
   unsigned broken_messages = 0;  // that could not be decompressed, since its last row
 
   std::int64_t not_before_us = 0;

@@ -97,7 +97,8 @@ void Subscriber::stop_compressing() {
 }
 
 Flow<std::unique_ptr<MessageStream>> Subscriber::connect(jss::SnapshotRequest request,
-                                                         std::optional<std::uint64_t> cursor) {
+                                                         std::optional<std::uint64_t> cursor,
+                                                         bool asks_for_end_mark) {
   if (request.dids.size() >= refused_dids_) {
     request.dids.clear();
   }
@@ -107,10 +108,10 @@ Flow<std::unique_ptr<MessageStream>> Subscriber::connect(jss::SnapshotRequest re
     if (fetches) {
       VARVE_TRY(fetch_dictionary());
     }
-    auto stream = world_.connect(
-        address_.server,
-        address_.request(request, cursor, dictionary_ ? dictionary_->id() : 0, options_.silence),
-        remote_);
+    WebSocketClient::Request upgrade =
+        address_.request(request, cursor, dictionary_ ? dictionary_->id() : 0, options_.silence);
+    upgrade.asks_for_end_mark = asks_for_end_mark;
+    auto stream = world_.connect(address_.server, upgrade, remote_);
     if (stream) {
       has_connected_ = true;
       return *std::move(stream);
@@ -206,6 +207,15 @@ Result<std::optional<RowMark>> Subscriber::first_event(std::optional<std::uint64
   };
   VARVE_TRY(sample(cursor, wait_us, take_one, at_gap));
   return mark;
+}
+
+Result<std::optional<std::uint64_t>> Subscriber::stated_next_seq() const {
+  const auto stream = world_.connect(
+      address_.server, address_.request({}, std::nullopt, 0, options_.silence), remote_);
+  if (!stream) {
+    return std::unexpected(stream.error().error);
+  }
+  return (*stream)->next_seq;
 }
 
 Result<bool> Subscriber::sample(std::optional<std::uint64_t> cursor, std::int64_t wait_us,

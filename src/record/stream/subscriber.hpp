@@ -46,7 +46,8 @@ class Subscriber {
   // Without a cursor the stream starts at its live end. Cause::too_old if the server no longer
   // replays the cursor.
   Flow<std::unique_ptr<MessageStream>> connect(jss::SnapshotRequest request,
-                                               std::optional<std::uint64_t> cursor);
+                                               std::optional<std::uint64_t> cursor,
+                                               bool asks_for_end_mark = false);
   // Later connections are uncompressed.
   void stop_compressing();
   // How soon the consumer needs its next call, if that matters.
@@ -66,6 +67,8 @@ class Subscriber {
   Result<std::optional<RowMark>> first_event(std::optional<std::uint64_t> cursor,
                                              std::int64_t wait_us,
                                              AtGap at_gap = AtGap::stop) const;
+  // The lowest seq that the server has not used, if it states that.
+  Result<std::optional<std::uint64_t>> stated_next_seq() const;
   // Visits the events that it sends for the cursor without filters, as visit() does. A cursor that
   // is too old has none.
   using Visitor = std::function<bool(const jss::Event&)>;

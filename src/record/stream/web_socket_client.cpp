@@ -16,6 +16,7 @@
 #include "base/text_coding.hpp"
 #include "base/time_text.hpp"
 #include "base/whole_number.hpp"
+#include "jss/payload/end_mark.hpp"
 
 namespace varve::serve {
 
@@ -152,6 +153,9 @@ std::string upgrade_request(const RemoteAddress& address, const WebSocketClient:
       request.target, address.authority(), key);
   if (!request.subprotocol.empty()) {
     text += "Sec-WebSocket-Protocol: " + request.subprotocol + "\r\n";
+  }
+  if (request.asks_for_end_mark) {
+    text += fmt::format("{}: 1\r\n", jss::k_end_mark_header);
   }
   if (!api_key.empty()) {
     text += "Authorization: Bearer " + api_key + "\r\n";

@@ -75,7 +75,9 @@ struct RecordOptions {
   // stream's server cannot fill.
   std::optional<AccountOptions> accounts;
   // If it is not empty, the accounts' servers are asked only for these collections of the filter.
+  // One that a feed adds to those goes without a history if it has too many accounts.
   std::vector<std::string> listed_collections;
+  bool has_listed_before = false;  // the feed has, even if this archive is new
   bool compress = false;
   std::string dictionary_file;  // replaces the server's dictionary
 

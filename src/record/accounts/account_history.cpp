@@ -135,7 +135,7 @@ void AccountHistory::add_accounts(const AccountSet& accounts, const NameSet& col
     end_attempt(account);
     account.collections = widened.of(account.collections);
     account.keeps_gap_open |= is_for_gap;
-    account.is_forgotten = false;
+    account.is_forgotten = account.has_only_written = false;
     account.failures = 0;
     account.due_us = 0;
   }

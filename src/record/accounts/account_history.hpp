@@ -13,6 +13,7 @@
 // A failed attempt begins again at step 2 after a growing pause. It deletes nothing, but the
 // records that it has listed are merged, and the status that it has learned is appended
 // (account_status.hpp). An account that writes, and has never been asked, joins at step 1.
+// So does one that writes while a reader hides it as deactivated.
 #pragma once
 
 #include <deque>
@@ -64,6 +65,10 @@ class AccountHistory {
   // Adds the accounts that have written, and were never asked. It never waits. Call it only while
   // no search for accounts is due.
   Result<void> add_writers();
+  // Makes add_writers() search the rows again, after `wanted` has lost a collection.
+  void forget_writers();
+  // Adds some of RepairOrders::take_doubted_accounts(), unless it has just done so.
+  void add_doubted();
 
   // Takes each row that is not from a listing, once it is appended.
   void watch(const jss::Event& row);
@@ -74,7 +79,7 @@ class AccountHistory {
   void cancel();
   // Whether each missing account is inactive, or has failed a few times in this run.
   bool is_settled() const { return unsettled_ == 0; }
-  bool is_pending() const { return !is_settled() || has_writers(); }
+  bool is_pending() const { return !is_settled() || has_writers() || has_doubted(); }
   // Whether an account that was asked for a gap is still missing.
   bool keeps_gap_open() const;
   bool is_appending() const { return is_appending_; }
@@ -90,8 +95,11 @@ class AccountHistory {
   struct Merge {
     Merge(RecordedArchive& archive, HistoryDiff::Terms terms) : diff(archive, std::move(terms)) {}
     Result<void> compare(std::int64_t cut_us, const BackgroundStep::Stop& stop);
+    Result<void> compare_optimistic_rows(const BackgroundStep::Stop& stop);
 
     Listings listings;
+    std::vector<std::string> optimistic_dids;  // those listings may end RecordedAccount::optimistic
+    RepairOrders* orders = nullptr;            // set if there are any
     HistoryDiff diff;
     std::int64_t began_us = 0;
     BackgroundStep step;
@@ -121,7 +129,9 @@ class AccountHistory {
   // account_history_writers.cpp
   bool follows_writers() const;
   bool has_writers() const;
+  bool has_doubted() const;
   bool needs_scan() const;
+  void add_for_writes(const AccountSet& accounts);
   void watch_writer(std::string_view did);
   Result<bool> scan_for_writers();
 
@@ -162,6 +172,7 @@ class AccountHistory {
   std::int64_t next_save_us_ = 0;
   std::int64_t next_report_us_ = 0;
   std::int64_t next_watch_note_us_ = 0;
+  std::int64_t next_doubt_us_ = 0;
 
   struct Progress {
     bool is_announced = false;

@@ -29,7 +29,13 @@ void AccountHistory::watch(const jss::Event& row) {
     return;
   }
   MissingAccount& account = found->second;
-  if (!jss::is_commit(row.kind) || account.is_inactive) {
+  if (jss::is_commit(row.kind) && account.is_inactive && !account.listing &&
+      world_.steady_us() < account.believed_until_us) {
+    // Its server has just called it inactive, and must not be asked again at each write.
+    is_unsaved_ |= std::exchange(account.is_forgotten, false);
+    account.due_us = std::min(account.due_us, account.believed_until_us);
+    next_due_us_ = std::min(next_due_us_, account.due_us);
+  } else if (!jss::is_commit(row.kind) || account.is_inactive) {
     // It may have returned, or moved.
     account.has_news = true;
     is_unsaved_ |= std::exchange(account.is_forgotten, false);
@@ -78,7 +84,25 @@ Result<void> AccountHistory::Merge::compare(std::int64_t cut_us, const Backgroun
       VARVE_TRY(each_row_until(stop, add)(rows));
     }
   }
+  VARVE_TRY(compare_optimistic_rows(stop));
   return diff.compare({.is_complete = true}, stop);
+}
+
+// A row that was inserted since the survey may be newer than the listing.
+Result<void> AccountHistory::Merge::compare_optimistic_rows(const BackgroundStep::Stop& stop) {
+  if (optimistic_dids.empty()) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto accounts, orders->read_accounts(optimistic_dids, stop));
+  for (const ReadAccount& account : accounts) {
+    const auto& noted = listings.at(account.did)->recorded().optimistic;
+    for (const std::string& uri : account.optimistic) {
+      if (noted.contains(uri)) {
+        VARVE_TRY(diff.end_unless_known(uri, stop));
+      }
+    }
+  }
+  return {};
 }
 
 Result<void> AccountHistory::begin_merge() {
@@ -110,6 +134,13 @@ Result<void> AccountHistory::begin_merge() {
                                                                 .unplaced = note.unplaced,
                                                                 .listed = note.listed,
                                                                 .is_listing = true});
+  for (const auto& [did, listing] : listings) {
+    if (listing->outcome && !listing->recorded().optimistic.empty() &&
+        !missing_.accounts.at(listing->did).has_only_written) {
+      merge_->optimistic_dids.push_back(listing->did);
+    }
+  }
+  merge_->orders = options_.orders;
   merge_->listings = std::move(listings);
   merge_->began_us = world_.steady_us();
   const std::int64_t cut_us = archive_.latest_plausible_us();

@@ -14,6 +14,8 @@ namespace {
 // An account's pause is multiplied by four after each failure.
 constexpr unsigned k_max_pause_quadruplings = 10;
 constexpr std::int64_t k_max_account_pause_us = in_us(std::chrono::hours(24));
+// The longest that an inactive account which keeps writing waits for its next attempt.
+constexpr std::int64_t k_max_belief_us = in_us(std::chrono::hours(1));
 constexpr unsigned k_max_reported_accounts = 10;
 constexpr std::size_t k_max_reason_bytes = 400;
 
@@ -93,8 +95,14 @@ void AccountHistory::note_failure(const AccountListing& listing) {
   account.is_forgotten = is_gone && !is_doubted && status->is_certain && !recorded.has_records;
   std::int64_t pause_us = first_pause_us_
                           << (2 * std::min(account.failures++, k_max_pause_quadruplings));
+  std::int64_t belief_us = first_pause_us_;
+  if (listing.status() && !listing.status()->hiding.empty() && !listing.has_later_status) {
+    belief_us <<= 2 * std::min(account.inactive_answers++, k_max_pause_quadruplings);
+    belief_us = std::min(belief_us, k_max_belief_us);
+  }
+  account.believed_until_us = world_.steady_us() + belief_us;
   if (account.has_news) {
-    pause_us = first_pause_us_;
+    pause_us = belief_us;
   } else if (!is_doubted && (is_inactive || error.code == ErrorCode::unsupported)) {
     // Only an event of the account is likely to change that, unless a gap hides the event.
     account.failures = std::max(account.failures, k_attempts_until_settled);

@@ -16,6 +16,9 @@ namespace {
 
 // It bounds what a start reads.
 constexpr std::int64_t k_watch_note_interval_us = in_us(std::chrono::hours(1));
+// Anyone can deactivate accounts and make them write, so at most so many are asked per second.
+constexpr std::size_t k_max_doubts_per_interval = 20;
+constexpr std::int64_t k_doubt_interval_us = in_us(std::chrono::seconds(1));
 
 }  // namespace
 
@@ -70,6 +73,46 @@ Result<bool> AccountHistory::scan_for_writers() {
   return true;
 }
 
+void AccountHistory::add_for_writes(const AccountSet& accounts) {
+  AccountSet fresh = accounts;
+  std::erase_if(fresh, [this](const std::string& did) { return missing_.accounts.contains(did); });
+  add_accounts(accounts, wanted_.collections, false);
+  for (const std::string& did : fresh) {
+    missing_.accounts.at(did).has_only_written = true;
+  }
+  count();
+}
+
+void AccountHistory::forget_writers() {
+  writer_scan_.reset();
+  writers_.clear();
+  has_unwatched_rows_ = true;
+}
+
+bool AccountHistory::has_doubted() const {
+  return options_.orders != nullptr && options_.orders->has_doubted_accounts();
+}
+
+void AccountHistory::add_doubted() {
+  if (!has_doubted() || world_.steady_us() < next_doubt_us_) {
+    return;
+  }
+  next_doubt_us_ = world_.steady_us() + k_doubt_interval_us;
+  AccountSet added;
+  for (std::string& did : options_.orders->take_doubted_accounts(k_max_doubts_per_interval)) {
+    // A missing account has its own attempts, but the deactivation has voided one that it overtook.
+    const auto found = missing_.accounts.find(did);
+    const bool is_asked = found != missing_.accounts.end() &&
+                          !(found->second.listing && found->second.listing->has_later_status);
+    if (!is_asked && jss::is_did(did) && wanted_.accounts.includes(did)) {
+      added.insert(std::move(did));
+    }
+  }
+  if (!added.empty() && !wanted_.empty()) {
+    add_for_writes(added);
+  }
+}
+
 Result<void> AccountHistory::add_writers() {
   if (!follows_writers() || !position_.note().has_history) {
     return {};
@@ -98,8 +141,7 @@ Result<void> AccountHistory::add_writers() {
     }
   }
   if (!added.empty()) {
-    add_accounts(added, wanted_.collections, false);
-    count();  // until the next save, a start would find them again
+    add_for_writes(added);  // until the next save, a start would find them again
     return {};
   }
   if (!has_unwatched_rows_ && missing_.watched_seq < counters_.last_seq.load() &&

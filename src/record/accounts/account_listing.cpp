@@ -93,6 +93,7 @@ void AccountListing::add_read(const ReadAccount& read) {
   for (const std::string& name : read.collections) {
     add_collection(name);
   }
+  recorded_.optimistic.insert(read.optimistic.begin(), read.optimistic.end());
 }
 
 Result<Inquiry::Question> AccountListing::question() const {

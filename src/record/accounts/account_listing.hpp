@@ -35,6 +35,7 @@ struct RecordedAccount {
   KnownStatuses statuses = {};
   bool has_records = false;
   std::set<std::string, std::less<>> collections = {};  // of those, as far as they are wanted
+  std::set<std::string> optimistic = {};                // as in ReadAccount
 };
 
 class AccountListing final : public Inquiry {

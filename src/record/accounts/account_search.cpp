@@ -3,9 +3,11 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
+#include "base/assert.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "record/accounts/account_answers.hpp"
 #include "record/accounts/account_options.hpp"
@@ -32,6 +34,7 @@ class AccountSearch::RelayListing final : public Inquiry {
   Result<bool> take(const RemoteAnswer& answer) override {
     VARVE_TRY(check_status(answer));
     VARVE_ASSIGN(AccountPage page, parse_account_page(answer.body));
+    search_.counts_[unlisted_.back()] += page.dids.size();
     for (const std::string& did : page.dids) {
       VARVE_TRY(search_.add(did));
     }
@@ -94,7 +97,8 @@ Result<void> AccountSearch::find_known(const BackgroundStep::Stop& stop) {
     VARVE_TRY(check_relay_lists(options_, collection));
   }
   const auto add_author = [this](const jss::Event& row) -> Result<void> {
-    if (jss::is_materialization(row.kind)) {
+    if (jss::is_materialization(row.kind) && !found_.contains(row.did)) {
+      ++counts_[std::string(row.collection)];
       return add(row.did);
     }
     return {};
@@ -108,6 +112,14 @@ Result<void> AccountSearch::find_known(const BackgroundStep::Stop& stop) {
     }
   }
   return {};
+}
+
+const std::string& AccountSearch::most_popular(const NameSet& collections) const {
+  VARVE_ASSERT(!collections.names.empty());
+  return *std::ranges::max_element(collections.names, {}, [this](const std::string& name) {
+    const auto found = counts_.find(name);
+    return found != counts_.end() ? found->second : 0;
+  });
 }
 
 Result<std::optional<AccountSet>> AccountSearch::poll() {

@@ -6,6 +6,8 @@
 // archive and of its reader are added.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -36,6 +38,9 @@ class AccountSearch {
   // Nullopt until all are found; it never waits. Errors: those of the relay, the archive and the
   // reader; invalid_argument if no relay can list the scope, and with k_max_accounts_reason.
   Result<std::optional<AccountSet>> poll();
+  // After poll() has failed: the one of `collections` in which it has found the most accounts.
+  // There must be one.
+  const std::string& most_popular(const NameSet& collections) const;
 
  private:
   class RelayListing;
@@ -47,6 +52,7 @@ class AccountSearch {
   const AccountOptions& options_;
   const Terms terms_;
   AccountSet found_;  // it belongs to `known_`, then to `relay_`, and then to the caller
+  std::map<std::string, std::uint64_t, std::less<>> counts_;  // by collection; likewise
   bool has_asked_relay_ = false;
   HostQueue relay_;
   BackgroundStep known_;

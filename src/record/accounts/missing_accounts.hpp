@@ -33,6 +33,11 @@ struct MissingAccount {
   bool has_news = false;                    // the stream has had its event since that began
   unsigned failures = 0;
   std::int64_t due_us = 0;  // a steady time
+  // It is asked only because it has written, and not to repair what may have been missed.
+  bool has_only_written = false;
+  // Each answer that it is inactive lengthens the time in which its writes cause no attempt.
+  unsigned inactive_answers = 0;
+  std::int64_t believed_until_us = 0;  // a steady time
 };
 
 struct MissingAccounts {

@@ -19,6 +19,7 @@
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/write/cut_tail.hpp"
+#include "model/repair_advice.hpp"
 
 namespace varve::serve {
 
@@ -93,7 +94,8 @@ class RetentionPass {
     VARVE_ASSIGN(const bool is_intact, archive_.hash_holds(at));
     if (!is_intact) {
       return fail(ErrorCode::damaged, jss::k_checksum_mismatch,
-                  "the segment is damaged, so it was not removed; run `varve repair`",
+                  "the segment is damaged, so it was not removed; run `" +
+                      model::repair_command(archive_.path()) + '`',
                   io::join(directory_.path(), segment.label));
     }
     return end_us;

@@ -31,6 +31,9 @@ enum FoldedFact : std::uint8_t {
   k_subject_judged,
 };
 
+// Of a row. The application may have given its own row a longer one.
+constexpr std::size_t k_max_key_bytes = 255;
+
 std::uint64_t judged_key(const jss::Event& record) {
   return jss::combined_hash(subject_hash(record), k_subject_judged);
 }
@@ -278,6 +281,24 @@ Result<void> HistoryDiff::compare_uris(const std::vector<std::string>& uris) {
     }
   }
   return {};
+}
+
+Result<void> HistoryDiff::end_unless_known(const std::string& uri,
+                                           const std::function<bool()>& stop) {
+  const std::optional<jss::Event> record = record_at(uri);
+  if (!record || !terms.scope.includes(*record) || record->rkey.size() > k_max_key_bytes) {
+    return {};
+  }
+  VARVE_TRY(fold_recorded(stop));
+  VARVE_ASSIGN(const auto theirs, fetched_.subject_of(*record));
+  VARVE_ASSIGN(const auto ours, recorded_.subject_of(*record));
+  VARVE_ASSIGN(const auto account, fetched_.account_of(*record));
+  // compare_recorded() judges a record that the archive has. Without a sync, the URI is not of the
+  // account that its row names.
+  if (theirs.is_live || ours.is_live || account.ended_seq == 0) {
+    return {};
+  }
+  return add_delete(*record, std::max(account.sync_rev, ours.rev));
 }
 
 // Whether the reader has passed this row without reading it, as in an archive that was recorded

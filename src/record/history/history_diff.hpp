@@ -107,6 +107,9 @@ class HistoryDiff {
   // Notes the archive's state as it is now, unless that was done. Otherwise compare() does so.
   Result<void> fold_recorded(const std::function<bool()>& stop);
   Result<void> add_fetched(const jss::Event& row);
+  // Adds a delete for a record that only a reader has, if the fetch lacks it. The fetch must be a
+  // complete listing of its account. Call it after the last add_fetched().
+  Result<void> end_unless_known(const std::string& uri, const std::function<bool()>& stop);
   // Sets the results. It ends with an error once `stop` returns true.
   Result<void> compare(const FetchedLog& log, const std::function<bool()>& stop);
 

@@ -206,6 +206,9 @@ Result<void> HistoryKeeper::set_covered(HistoryScope scope) {
     covered_after_seq_ = counters_.last_seq;
   }
   is_covered_ = covered_.covers(wanted_);
+  if (is_covered_ && options_.history && options_.orders != nullptr) {
+    options_.orders->lacks_history(too_popular_.names);
+  }
   counters_.history_pending = is_pending() ? 1 : 0;
   return {};
 }
@@ -213,6 +216,7 @@ Result<void> HistoryKeeper::set_covered(HistoryScope scope) {
 Result<void> HistoryKeeper::follow_filter() {
   recorded_ = HistoryScope::of(filter_.terms());
   wanted_ = recorded_.listed(options_.listed_collections);
+  wanted_.collections = wanted_.collections.without(too_popular_);
   if (job_) {
     job_->scope.narrow(recorded_);
   }

@@ -111,6 +111,7 @@ class HistoryKeeper {
   Result<void> find_accounts(const RecordHost& host);
   Result<void> begin_search(const RecordHost& host, Work work);
   Result<void> continue_search();
+  Result<bool> omit_popular_collection();
   Flow<> retry_search(const RecordHost& host, Error error);
   Result<void> finish_listed_order();
   Result<std::vector<std::string>> gaps_repaired_by(const Work& work);
@@ -123,6 +124,7 @@ class HistoryKeeper {
   RecordCounters& counters_;
   HistoryScope recorded_;  // the filter
   HistoryScope wanted_;    // the part of it that gets a history
+  NameSet too_popular_;    // collections that `wanted_` omits in this run
   HistoryScope covered_;   // a part of the filter; as in the file
   std::uint64_t covered_after_seq_ = 0;
   bool is_covered_ = true;

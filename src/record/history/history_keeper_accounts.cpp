@@ -98,10 +98,36 @@ Result<void> HistoryKeeper::find_accounts(const RecordHost& host) {
     return begin_search(host, choose_work());
   }
   // A steady flow of them would keep the order from ending.
-  return unfilled_ ? Result<void>() : accounts_->add_writers();
+  if (unfilled_) {
+    return {};
+  }
+  accounts_->add_doubted();
+  return accounts_->add_writers();
+}
+
+// After a search that has found too many accounts. Nobody has asked for the history of a type that
+// a deployment has added, so it must not stop the feed. The next start tries it again.
+Result<bool> HistoryKeeper::omit_popular_collection() {
+  const NameSet added = wanted_.collections.without(covered_.collections);
+  const bool is_first_start = covered_.empty() && !options_.has_listed_before;
+  if (options_.listed_collections.empty() || is_first_start || added.names.empty()) {
+    return false;
+  }
+  too_popular_.names.insert(search_->most_popular(added));
+  search_.reset();
+  VARVE_TRY(follow_filter());
+  accounts_->forget_writers();
+  VARVE_TRY(position_.change_note([this](jss::RecordNote& note) { forget_refetches(note, {}); }));
+  return true;
 }
 
 Flow<> HistoryKeeper::retry_search(const RecordHost& host, Error error) {
+  if (search_ && error.reason == k_max_accounts_reason) {
+    VARVE_ASSIGN(const bool has_omitted, omit_popular_collection());
+    if (has_omitted) {
+      return {};
+    }
+  }
   const bool was_order = search_ && searched_.is_order;
   const bool is_usage = search_ && error.code == ErrorCode::invalid_argument;
   search_.reset();

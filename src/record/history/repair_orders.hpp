@@ -5,9 +5,11 @@
 // taken only at the stream's live end, so its rows follow all that any reader has had before.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -40,6 +42,8 @@ struct ReadAccount {
   std::string rev;                            // the highest; may be empty
   std::string hiding = {};                    // the status that hides it; empty if none does
   std::vector<std::string> collections = {};  // of its rows
+  // The URIs of the rows that the application has inserted, and whose events have not arrived.
+  std::vector<std::string> optimistic = {};
 };
 
 class RepairOrders {
@@ -54,6 +58,14 @@ class RepairOrders {
   virtual void finish_order(const RepairResult& result) = 0;
   // Whether the next order would have unread times.
   virtual bool has_unread_order() { return false; }
+
+  // These three are called on the recorder's thread too.
+  // The collections that go without a history, once all others have one. It may be repeated.
+  virtual void lacks_history(const std::set<std::string, std::less<>>& /*collections*/) {}
+  // Whether a reader hides an account as deactivated, although it has written since.
+  virtual bool has_doubted_accounts() { return false; }
+  // Forgets and returns at most `limit` of those.
+  virtual std::vector<std::string> take_doubted_accounts(std::size_t /*limit*/) { return {}; }
 
   // Visits, in bounded pages, the records that a reader has from before each account's time, at
   // which a resync or a deletion has ended them. It may wait until `stop` returns true.

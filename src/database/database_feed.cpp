@@ -9,8 +9,10 @@
 
 #include "base/ensure.hpp"
 #include "base/interrupt.hpp"
+#include "database/gaps/lacking_histories.hpp"
 #include "database/gaps/store_probe.hpp"
 #include "database/index_builder.hpp"
+#include "database/rows/deactivated_writers.hpp"
 #include "database/schema/table_binding.hpp"
 #include "exports/export_target.hpp"
 #include "model/table_names.hpp"
@@ -37,6 +39,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
 
   Result<void> follow(io::FileSystem& files) {
     warn_of_unrecorded_tables();
+    VARVE_TRY(lacking_histories_.read());
     VARVE_ASSIGN(const auto unconfirmed, session_.writer.unconfirmed_accounts());
     for (const std::string& did : unconfirmed) {
       resyncs_[did] = DatabaseClock::now();
@@ -184,7 +187,8 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   }
 
   bool has_news_of_gaps() const {
-    return session_.gaps.has_news() || (missed_ != nullptr && missed_->has_news(reached_));
+    return session_.gaps.has_news() || lacking_histories_.has_news() ||
+           (missed_ != nullptr && missed_->has_news(reached_));
   }
 
   // A pooler that is paused makes this wait.
@@ -201,6 +205,10 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     run_.counters.writing_since = DatabaseClock::now();
     VARVE_TRY(session_.begin(stored_, reached_));
     VARVE_TRY(session_.writer.apply(pending_));
+    if (ArchiveKeeper* const keeper = run_.options.keeper) {
+      VARVE_TRY(report_deactivated_writers(session_.database, run_.layout, pending_, *keeper));
+    }
+    VARVE_TRY(lacking_histories_.write(session_.gaps));
     VARVE_TRY(complete_stored_rows());
     VARVE_TRY(session_.writer.sweep(ended_resyncs));
     if (DatabaseClock::now() >= parent_search_at_) {
@@ -303,6 +311,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   DatabaseRun& run_ = session_.run;
   MissedTimes* const missed_ = session_.missed ? &*session_.missed : nullptr;
   IndexBuilder indexes_{session_};
+  LackingHistories lacking_histories_{session_.database, run_.layout, run_.options.keeper};
   State state_ = State::following;
   Error reason_;  // why it left the state `following`
   model::Cursor stored_;

@@ -62,6 +62,7 @@ struct StoredAccountState {
   std::string rev;     // the highest that the database has read; empty if it is unknown
   std::string hiding;  // the status that hides it, or "inactive"; empty if none does
   std::vector<std::string> collections;  // of its rows
+  std::vector<std::string> optimistic;   // the URIs of its rows without a CID, up to a limit
 };
 // Those of `dids` that have rows or a revision, or are hidden, on the same terms.
 Result<std::map<std::string, StoredAccountState>> account_states(io::FileSystem& files,

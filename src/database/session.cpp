@@ -99,6 +99,18 @@ Result<void> DatabaseSession::count_rejected() {
   return {};
 }
 
+Result<void> DatabaseSession::open_changes() {
+  VARVE_ASSIGN(const bool was_bypassed, writer.changes.open());
+  const std::string warning = fmt::format(
+      "an earlier release of Varve has kept this database meanwhile, so {} lacks the changes of "
+      "that time",
+      run.layout.own_name(k_changes_table));
+  if (was_bypassed && run.counters.said.insert(warning).second) {
+    run.observer.warn(warning);
+  }
+  return {};
+}
+
 void DatabaseSession::report_invalid_if_due() {
   for (const std::string& warning :
        run.counters.invalid_report.take_due(std::chrono::steady_clock::now())) {
@@ -137,6 +149,7 @@ Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
     VARVE_TRY(writer.authors.doubt_all());
   }
   VARVE_TRY(writer.authors.write());
+  VARVE_ASSIGN(run.counters.oldest_change_us, writer.changes.write());
   VARVE_TRY(database.run("commit"));
   writer.authors.committed();
   run.committed = cursor;

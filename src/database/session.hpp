@@ -31,7 +31,8 @@ struct DatabaseRun {
 struct DatabaseSession {
   DatabaseRun& run;
   Database& database;
-  DatabaseWriter writer{database, run.layout, run.rejections, run.counters.open_refusals};
+  DatabaseWriter writer{database, run.layout, run.options, run.rejections,
+                        run.counters.open_refusals};
   GapLedger gaps{database, run.layout};
   std::set<std::string> reported = {};     // findings
   std::optional<MissedTimes> missed = {};  // with a keeper, once set_up() has begun
@@ -50,6 +51,8 @@ struct DatabaseSession {
   // Ends the transaction, which has stored `cursor`.
   Result<void> commit(const model::Cursor& cursor);
   void report_invalid_if_due();
+  // Call it in the first transaction, before the cursor or a view changes.
+  Result<void> open_changes();
   // Sets DatabaseCounters::rejected_rows and waiting_rows, within a transaction.
   Result<void> count_rejected();
 };

@@ -37,6 +37,7 @@ class DatabaseSetUp final : private FindingSink {
     VARVE_TRY(session_.gaps.read());
     VARVE_TRY(session_.writer.delivered.open());
     VARVE_TRY(session_.writer.waiting.open());
+    VARVE_TRY(session_.open_changes());
     if (options_.keeper != nullptr) {
       VARVE_ASSIGN(const bool has_place, resume_with_keeper(session_, place_));
       if (!has_place) {

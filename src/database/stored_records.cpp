@@ -74,6 +74,25 @@ Result<void> visit_account_uris(Database& database, const std::string& table, co
   }
 }
 
+// The DID and the URI of each row that the application has inserted ahead of its event.
+Result<Database::Rows> optimistic_rows(Database& database, const std::string& prefix,
+                                       const std::string& table,
+                                       std::span<const std::string> dids) {
+  // Far more than an outage leaves. In SQLite, the limit applies to each account.
+  constexpr std::size_t k_max_optimistic_rows = 100'000;
+  VARVE_ASSIGN(const auto lines, read_entry_lines(database, prefix, table));
+  const TableEntry entry = TableEntry::parse(lines);
+  const auto cid = std::ranges::find(entry.columns, "cid", &ColumnEntry::meaning);
+  if (cid == entry.columns.end() || cid->is_unfilled) {
+    return {};
+  }
+  return database.query_keys(
+      fmt::format("select did, uri from {} t where did {} and t.{} is null limit {}",
+                  base::in_quotes(table), database.dialect().is_key, base::in_quotes(cid->name),
+                  k_max_optimistic_rows),
+      dids);
+}
+
 }  // namespace
 
 Result<std::map<std::string, StoredAccountState>> account_states(
@@ -114,6 +133,10 @@ Result<std::map<std::string, StoredAccountState>> account_states(
                                     dids));
     for (const std::string& did : authors) {
       states[did].collections.push_back(collection);
+    }
+    VARVE_ASSIGN(const auto rows, optimistic_rows(*database, options.prefix, table, authors));
+    for (const Database::Texts& row : rows) {
+      states[row[0]].optimistic.push_back(row[1]);
     }
   }
   return states;

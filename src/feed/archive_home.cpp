@@ -95,6 +95,9 @@ Result<std::unique_ptr<ArchiveHome>> ArchiveHome::open(serve::RecordWorld& world
     VARVE_TRY(home->lock_->lock(io::LockKind::exclusive));
     VARVE_TRY(directory.sync());
   }
+  // Every release has created the lock at its first start, and none writes to it.
+  VARVE_ASSIGN(const io::FileIdentity lock, home->lock_->identity());
+  home->first_start_us = std::min(home->first_start_us, lock.modified_ns / 1000);
   return home;
 }
 
@@ -308,6 +311,7 @@ Result<void> ArchiveHome::settle() {
   }
   VARVE_ASSIGN(const ArchiveOrigin origin, find_origin(stored.has_value(), !segments.empty()));
   const std::int64_t now_us = world_.environment.now_us();
+  first_start_us = now_us;
   Note note = stored.value_or(Note());
   if (note.repair_us) {
     VARVE_TRY(clear_up_repair(world_.files, path(), *std::exchange(note.repair_us, std::nullopt)));
@@ -331,6 +335,7 @@ Result<void> ArchiveHome::settle() {
   note.settings.has_history |=
       recorded.has_history || (last == 0 && begins_with_history(options_.record.from, now_us));
   note.settings.has_listings |= !recorded.listed.empty();
+  has_listed_before = note.settings.has_listings;
   lacks_history = last != 0 && !(recorded.has_history && has_entry(jss::k_accounts_note_name));
   note.inherited_seq =
       origin == ArchiveOrigin::taken_over ? last : std::min(note.inherited_seq, last);

@@ -54,6 +54,9 @@ class ArchiveHome {
   bool has_lost_all_rows = false;
   // It has rows, but no account's server was asked, or nothing shows that any more.
   bool lacks_history = false;
+  bool has_listed_before = false;  // an earlier run has asked the accounts' servers
+  // When a feed first used this archive, or a later time.
+  std::int64_t first_start_us = 0;
   serve::RecordStart from;  // for the recorder
 
  private:

@@ -14,6 +14,7 @@
 #include "feed/damaged_bytes.hpp"
 #include "feed/round.hpp"
 #include "feed/tables.hpp"
+#include "model/repair_advice.hpp"
 #include "record/accounts/account_search.hpp"
 #include "record/stream/stream_address.hpp"
 #include "varve/repair.hpp"
@@ -192,8 +193,10 @@ class Supervisor {
       const base::InterruptScope scope(stop_);
       VARVE_ASSIGN(const RepairReport report, repair(options_.archive, request));
       if (report.outcome == RepairOutcome::needs_consent) {
-        return fail(ErrorCode::damaged, "consent",
-                    "the repair needs a decision; run `varve repair`", options_.archive);
+        return fail(
+            ErrorCode::damaged, "consent",
+            "the repair needs a decision; run `" + model::repair_command(options_.archive) + '`',
+            options_.archive);
       }
       options_.record.notify(fmt::format(
           "{}: {}", options_.archive,

@@ -59,6 +59,7 @@ GapKeeper::GapKeeper(serve::RecordWorld& world, ArchiveHome& home, const FeedOpt
       check_(check),
       counters_(counters),
       inherited_seq_(home.note().inherited_seq),
+      doubted_(options.record),
       has_switched_(home.note().settings.has_switched) {}
 
 Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
@@ -160,7 +161,7 @@ void GapKeeper::read_gaps_if_changed() {
 
 // A time that both lack counts once.
 void GapKeeper::count_open_gaps() {
-  std::uint64_t count = missed_.size();
+  std::uint64_t count = missed_.size() + (lacking_histories_ ? lacking_histories_->size() : 0);
   for (const OpenGap& gap : gaps_) {
     const auto overlaps = [&](const MissedTime& time) {
       return time.since_us <= gap.span.until_us && gap.span.since_us <= time.until_us;
@@ -262,6 +263,47 @@ void GapKeeper::watch_source(const std::string& first_url) {
 std::optional<database::FetchedTimes> GapKeeper::fetched() {
   const base::MutexLock lock(mutex_);
   return fetched_;
+}
+
+Result<database::FetchedRows> GapKeeper::fetched_rows() {
+  // The recorder writes its note before the rows that it explains.
+  VARVE_ASSIGN(const jss::RecordNote recorded, jss::read_record_note(home_.directory()));
+  database::FetchedRows rows;
+  for (const jss::SeqRange& range : recorded.unplaced) {
+    rows.last_by_first[range.first] = range.last;
+  }
+  return rows;
+}
+
+std::optional<database::Collections> GapKeeper::lacking_histories() {
+  const base::MutexLock lock(mutex_);
+  return lacking_histories_;
+}
+
+void GapKeeper::lacks_history(const database::Collections& collections) {
+  const database::Collections known = lacking_histories().value_or(database::Collections());
+  database::Collections open;
+  for (const std::string& name : collections) {
+    const std::string key = "history " + name;
+    if (accepts_gaps_) {
+      // If the note cannot be written, the next start lists the gap again.
+      std::ignore = home_.change_note([&](Note& note) { note.fetched_gaps[key] = 0; });
+    }
+    if (home_.note().fetched_gaps.contains(key)) {
+      continue;
+    }
+    open.insert(name);
+    if (!known.contains(name)) {
+      notify_(fmt::format(
+          "warning: {} has more accounts than --max-accounts allows, so its table has no history, "
+          "which counts as a gap; raise that limit, or to give up, run the command once with "
+          "--accept-gaps --catch-up",
+          name));
+    }
+  }
+  const base::MutexLock lock(mutex_);
+  lacking_histories_ = std::move(open);
+  count_open_gaps();
 }
 
 bool GapKeeper::is_due(const OpenGap& gap) const { return !tried_gaps_.contains(gap.key); }
@@ -423,7 +465,7 @@ Result<std::vector<serve::ReadAccount>> GapKeeper::read_accounts(
   std::vector<serve::ReadAccount> accounts;
   accounts.reserve(states.size());
   for (const auto& [did, state] : states) {
-    accounts.push_back({did, state.rev, state.hiding, state.collections});
+    accounts.push_back({did, state.rev, state.hiding, state.collections, state.optimistic});
   }
   return accounts;
 }

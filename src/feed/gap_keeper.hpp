@@ -28,6 +28,7 @@
 #include "base/mutex.hpp"
 #include "database/interface/archive_keeper.hpp"
 #include "feed/archive_home.hpp"
+#include "feed/doubted_accounts.hpp"
 #include "feed/segment_check.hpp"
 #include "record/history/repair_orders.hpp"
 
@@ -59,11 +60,19 @@ class GapKeeper final : public database::ArchiveKeeper, public serve::RepairOrde
   std::optional<database::MissedTime> account_pause() override;
   std::chrono::microseconds time_margin() override;
   std::optional<database::FetchedTimes> fetched() override;
+  Result<database::FetchedRows> fetched_rows() override;
+  std::optional<database::Collections> lacking_histories() override;
+  void doubt_deactivation(const std::string& did) override { doubted_.add(did); }
 
   bool has_order() override;
   serve::RepairOrder take_order() override;
   void finish_order(const serve::RepairResult& result) override;
   bool has_unread_order() override;
+  void lacks_history(const database::Collections& collections) override;
+  bool has_doubted_accounts() override { return !doubted_.empty(); }
+  std::vector<std::string> take_doubted_accounts(std::size_t limit) override {
+    return doubted_.take(limit);
+  }
   Result<void> records_before(const serve::AccountTimes& cuts, const serve::UriVisitor& visit,
                               const std::function<bool()>& stop) override;
   Result<std::vector<std::string>> stored_accounts(const std::function<bool()>& stop) override;
@@ -102,6 +111,7 @@ class GapKeeper final : public database::ArchiveKeeper, public serve::RepairOrde
   const std::uint64_t inherited_seq_;
   const std::uint64_t earlier_rows_ = counters_.record.recorded;  // of previous rounds
 
+  DoubtedAccounts doubted_;
   std::atomic<bool> has_switched_;
   std::atomic<std::uint64_t> complete_seq_ = 0;
 
@@ -114,6 +124,7 @@ class GapKeeper final : public database::ArchiveKeeper, public serve::RepairOrde
   base::Mutex mutex_;
   std::vector<OpenGap> gaps_ VARVE_GUARDED_BY(mutex_);
   std::vector<database::MissedTime> missed_ VARVE_GUARDED_BY(mutex_);
+  std::optional<database::Collections> lacking_histories_ VARVE_GUARDED_BY(mutex_);
   Taken taken_ VARVE_GUARDED_BY(mutex_);
   std::optional<database::FetchedTimes> fetched_ VARVE_GUARDED_BY(mutex_);
   std::set<std::string> closed_gaps_ VARVE_GUARDED_BY(mutex_);  // a new loss ends the round

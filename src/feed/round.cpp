@@ -75,11 +75,13 @@ Round::Round(const Parts& parts)
   if (record_.history && home_.lacks_history) {
     record_.refetch = {jss::k_all_accounts};
   }
+  record_.has_listed_before = home_.has_listed_before;
   record_.orders = &gaps_;
   record_.tick = [this] { watch_recorder(); };
   record_.synced_early = [this] { new_rows_.ring(); };
   database_.new_rows = &new_rows_;
   database_.keeper = &gaps_;
+  database_.first_start_us = home_.first_start_us;
   database_.report_tables = std::bind_front(&Round::report_tables, this);
   if (options_.wants_authors && record_.accounts) {
     record_.accounts->share = std::make_shared<serve::HostShare>();
@@ -250,7 +252,7 @@ std::optional<PartFault> Round::run() {
     if (!is_over()) {
       keep_database(last_pass, [this] { return is_over(); });
     }
-    has_work = !is_over() && gaps_.has_order();
+    has_work = !is_over() && (gaps_.has_order() || gaps_.has_doubted_accounts());
   }
   const base::MutexLock lock(mutex_);
   return fault_;

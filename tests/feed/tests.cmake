@@ -2,6 +2,8 @@
 if(VARVE_PYTHON AND TARGET varve_tool)
   varve_python_cases(feed.program feed/program_test.py)
   varve_python_cases(feed.app feed/app_test.py)
+  varve_python_cases(feed.folder feed/folder_test.py)
+  varve_python_cases(feed.changes feed/changes_test.py)
   varve_python_cases(feed.validation feed/validation_test.py)
   varve_python_cases(feed.incomplete_archive feed/incomplete_archive_test.py)
   varve_python_cases(feed.evolution feed/evolution_test.py)

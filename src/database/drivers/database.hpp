@@ -106,6 +106,8 @@ struct SqlDialect {
   std::string_view has_index;         // a row if $1 exists
   std::string_view has_type;          // a row if the column $2 of $1 was declared as $3
   std::string_view time_of;           // {0}: microseconds since 1970
+  std::string_view micros_of;         // {0}: a column of times
+  std::string_view notify;            // the listeners of $1, at the commit; empty if it cannot
   std::string_view schemas_with;      // the other schemas that have the index $1
   std::string_view lacks_identity;    // a row if a publication would forbid deleting from $1
   std::string_view row_version;       // an expression that differs after another client's write

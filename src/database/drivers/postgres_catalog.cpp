@@ -74,6 +74,8 @@ constexpr SqlDialect k_postgres_dialect{
         "select 1 from pg_attribute where attname = $2::text and atttypid = $3::text::regtype and "
         "attrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
     .time_of = "timestamptz 'epoch' + interval '1 microsecond' * {0}",
+    .micros_of = "(extract(epoch from {0}) * 1000000)::bigint",
+    .notify = "select pg_notify($1::text, '')",
     .schemas_with =
         "select schemaname from pg_indexes where schemaname <> current_schema and indexname = $1",
     .lacks_identity =

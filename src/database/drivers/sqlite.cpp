@@ -66,6 +66,8 @@ constexpr SqlDialect k_sqlite_dialect{
     .has_index = "select 1 from pragma_index_info($1)",
     .has_type = "select 1 from pragma_table_xinfo($1) where lower(name) = $2 and upper(type) = $3",
     .time_of = "{0}",
+    .micros_of = "{0}",
+    .notify = "",
     .schemas_with = "select $1 where 0",
     .lacks_identity = "select $1 where 0",
     .row_version = "0",

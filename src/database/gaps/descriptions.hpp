@@ -16,6 +16,8 @@ namespace varve::database {
 inline constexpr const char* k_before_first_row = "the time before the archive's first row";
 inline constexpr const char* k_expired_history =
     "a new table lacks the records that the archive no longer has";
+// The NSID of a record type follows it.
+inline constexpr const char* k_lacking_history = "too many accounts to fetch the history of ";
 
 // A gap that the archive lists.
 std::string describe_listed_gap(const model::Gap& gap);

@@ -10,9 +10,16 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
+#include <iterator>
+#include <map>
 #include <optional>
+#include <set>
+#include <string>
 #include <string_view>
 #include <vector>
+
+#include "varve/result.hpp"
 
 namespace varve::database {
 
@@ -30,6 +37,18 @@ struct FetchedTimes {
   std::int64_t complete_since_us = INT64_MIN;
   std::uint64_t last_seq = 0;  // the archive's rows up to here are durable, and have their effect
 };
+
+// The archive's latest rows that a fetch or a listing has appended, as disjoint ranges of seqs.
+struct FetchedRows {
+  std::map<std::uint64_t, std::uint64_t> last_by_first;
+
+  bool includes(std::uint64_t seq) const {
+    const auto next = last_by_first.upper_bound(seq);
+    return next != last_by_first.begin() && seq <= std::prev(next)->second;
+  }
+};
+
+using Collections = std::set<std::string, std::less<>>;
 
 // The exporter calls it on its own thread. No call may wait.
 class ArchiveKeeper {
@@ -64,6 +83,12 @@ class ArchiveKeeper {
   virtual std::optional<MissedTime> account_pause() { return std::nullopt; }
   // How much a fetched event's time may differ from that of the same event in the archive.
   virtual std::chrono::microseconds time_margin() { return {}; }
+  // It covers all rows that were read before the call.
+  virtual Result<FetchedRows> fetched_rows() { return {}; }
+  // The collections that go without their history; nullopt until that is known.
+  virtual std::optional<Collections> lacking_histories() { return std::nullopt; }
+  // The account has written, although the database hides it as deactivated.
+  virtual void doubt_deactivation(const std::string& /*did*/) {}
 
   // The exporter's own: its last commit was before the first row of this keeper's archive. Its next
   // connection then need not doubt that this is the same archive.

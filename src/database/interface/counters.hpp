@@ -26,6 +26,7 @@ struct DatabaseCounters {
   Count waiting;  // of the others, the records that wait for their parent
   // In the database's lists, including those of earlier runs. They are counted now and then.
   Count rejected_rows, waiting_rows;
+  Count oldest_change_us;  // when it was noted in varve_changes; 0 if there is none
   std::int64_t still_rejected() const { return rejected - settled; }
   // Only for the exporter: those that `rejected` includes. A feed runs it several times.
   OpenRefusals open_refusals;

@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -44,8 +45,10 @@ struct DatabaseOptions {
   std::shared_ptr<const void> lexicon_pin;  // keeps the lexicons of `source` as they were read
   std::vector<std::string> containing;
   bool reconcile = false;
-  bool dry_run = false;       // of the reconcile, after which the run ends
-  bool counts_lists = false;  // keep rejected_rows and waiting_rows, which reads those tables
+  bool dry_run = false;        // of the reconcile, after which the run ends
+  bool counts_lists = false;   // keep the counters that need a read of the database's lists
+  bool keeps_changes = false;  // create the table of change_table.hpp
+  std::optional<std::int64_t> first_start_us;  // of the feed; earlier events are not live
   Trust trust = Trust::neither;
   std::chrono::milliseconds resync_wait = std::chrono::minutes(5);
 

@@ -139,6 +139,7 @@ Result<void> DatabaseWriter::start(const Table& table) {
 }
 
 Result<void> DatabaseWriter::unlist(const SqlTable& table, std::span<const std::string> keys) {
+  VARVE_TRY(changes.watch(table, keys));  // the view hides a row whose deletion is listed
   for (const char* const list : {"varve_unconfirmed", "varve_rejected"}) {
     VARVE_TRY(database_.for_keys("delete" + listed(list, table, "uri"), keys));
   }
@@ -296,6 +297,13 @@ DatabaseWriter::Upsert DatabaseWriter::upsert_of(const Table& table) const {
           fmt::format("(1 = 1) in ({})", fmt::join(differences, ", "))};
 }
 
+Result<void> DatabaseWriter::write_changes_if_full() {
+  if (!queue_.empty()) {
+    return {};
+  }
+  return changes.write_if_full();
+}
+
 Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> rows, Put how) {
   std::vector<SqlRow> kept;
   Database::Texts others;
@@ -307,6 +315,7 @@ Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> row
     }
   }
   VARVE_TRY(remove(table, others));
+  VARVE_TRY(changes.watch(table, kept));
   if (is_observed_) {
     VARVE_TRY(authors.add_ahead_of(table, kept));
     VARVE_TRY(put_singly({&table, &table, ""}, kept, how));
@@ -354,6 +363,10 @@ std::string DatabaseWriter::deletion(const SqlTable& table) const {
 }
 
 Result<void> DatabaseWriter::remove(const Table& table, std::span<const std::string> uris) {
+  VARVE_TRY(write_changes_if_full());
+  if (is_observed_) {
+    VARVE_TRY(changes.watch_children(table, uris));
+  }
   authors.see_removals(table, uris);
   VARVE_TRY(delivered.remove_records(uris));
   if (is_collecting_ && !uris.empty()) {
@@ -403,18 +416,18 @@ Result<Database::Texts> DatabaseWriter::unconfirmed_accounts() {
   return database_.run("select distinct did from " + layout_.own("varve_unconfirmed"));
 }
 
-Result<void> DatabaseWriter::put_accounts(const SqlTable& table, const PendingChanges& changes,
+Result<void> DatabaseWriter::put_accounts(const SqlTable& table, const PendingChanges& pending,
                                           bool trusts_archive) {
   std::set<std::string> outdated;
   if (!trusts_archive) {
-    VARVE_ASSIGN(outdated, status_times.outdated(changes.accounts));
+    VARVE_ASSIGN(outdated, status_times.outdated(pending.accounts));
   }
-  VARVE_TRY(status_times.add(changes.accounts));
-  authors.see_accounts(changes.accounts);
+  VARVE_TRY(status_times.add(pending.accounts));
+  authors.see_accounts(pending.accounts);
   BatchBuilder builder(database_account_schema());
   const auto batch = std::make_shared<Batch>();
   std::vector<SqlRow> rows;
-  for (const auto& [did, account] : changes.accounts) {
+  for (const auto& [did, account] : pending.accounts) {
     const bool is_outdated = outdated.contains(did);
     if (is_outdated && account.handle.empty()) {
       continue;
@@ -470,9 +483,9 @@ Result<void> DatabaseWriter::merge_accounts(const SqlTable& from, bool only_abse
 }
 
 // Whatever ends rows comes first, because the puts that remain are newer.
-Result<void> DatabaseWriter::apply_net(const PendingChanges& changes) {
+Result<void> DatabaseWriter::apply_net(const PendingChanges& pending) {
   Database::Texts cut_dids;
-  for (const auto& [did, last] : changes.cuts) {
+  for (const auto& [did, last] : pending.cuts) {
     cut_dids.push_back(did);
   }
   for (const Table& table : layout_.tables) {
@@ -481,19 +494,19 @@ Result<void> DatabaseWriter::apply_net(const PendingChanges& changes) {
                                  cut_dids));
   }
   VARVE_TRY(waiting.remove_accounts(cut_dids));
-  VARVE_TRY(put_accounts(layout_.accounts, changes));
-  VARVE_TRY(sweep(changes.ends));
-  VARVE_TRY(delivered.add_revisions(changes.revisions));
-  VARVE_TRY(delivered.remove_accounts(changes.ends));
+  VARVE_TRY(put_accounts(layout_.accounts, pending));
+  VARVE_TRY(sweep(pending.ends));
+  VARVE_TRY(delivered.add_revisions(pending.revisions));
+  VARVE_TRY(delivered.remove_accounts(pending.ends));
   std::string scratch;
-  for (const auto& [table, own] : changes.tables) {
+  for (const auto& [table, own] : pending.tables) {
     VARVE_TRY(remove(layout_.tables[table], own.removals));
     std::vector<SqlRow> rows;
     for (const auto& [uri, found] : own.puts) {
       const SqlRow one{found.batch.get(), found.row};
-      const auto cut = changes.cuts.find(
+      const auto cut = pending.cuts.find(
           stored_key(one.batch->columns[store::k_feed_did].bytes(one.row), scratch));
-      if (cut == changes.cuts.end() || cut->second.seq < one.seq()) {
+      if (cut == pending.cuts.end() || cut->second.seq < one.seq()) {
         rows.push_back(one);
       }
     }

@@ -17,6 +17,7 @@
 
 #include "database/interface/counters.hpp"
 #include "database/rows/author_table.hpp"
+#include "database/rows/change_watch.hpp"
 #include "database/rows/delivered_records.hpp"
 #include "database/rows/status_times.hpp"
 #include "database/rows/waiting_records.hpp"
@@ -82,12 +83,13 @@ class DatabaseWriter {
     complete,  // likewise, and they are no news, so the lists keep what they say about them
   };
 
-  DatabaseWriter(Database& database, const DatabaseLayout& layout, Rejections& rejections,
-                 OpenRefusals& open_refusals)
+  DatabaseWriter(Database& database, const DatabaseLayout& layout, const DatabaseOptions& options,
+                 Rejections& rejections, OpenRefusals& open_refusals)
       : delivered(database, layout),
         status_times(database, layout),
         authors(database, layout),
         waiting(database, layout),
+        changes(database, layout, options),
         database_(database),
         layout_(layout),
         rejections_(rejections),
@@ -106,7 +108,7 @@ class DatabaseWriter {
   Outcome committed();
   // Call it first for a table that exists. It tries the rejected deletions again.
   Result<void> start(const Table& table);
-  Result<void> apply(const PendingChanges& changes);
+  Result<void> apply(const PendingChanges& pending);
   // Tries the records again whose parent has appeared without the exporter.
   Result<void> retry(WaitingRecords::Search search);
   // A row that the table does not keep deletes its earlier version.
@@ -121,7 +123,7 @@ class DatabaseWriter {
                                                                    bool or_waiting = false);
   // Stores handles and statuses in a table like `accounts`. Unless it `trusts_archive`, it leaves
   // out a repeated takedown that is older than the status in `accounts`.
-  Result<void> put_accounts(const SqlTable& table, const PendingChanges& changes,
+  Result<void> put_accounts(const SqlTable& table, const PendingChanges& pending,
                             bool trusts_archive = false);
   // Copies the rows of such a table that differ into `accounts`, or only those that it lacks.
   Result<void> merge_accounts(const SqlTable& from, bool only_absent);
@@ -137,6 +139,7 @@ class DatabaseWriter {
   StatusTimes status_times;
   AuthorTable authors;
   WaitingRecords waiting;
+  ChangeWatch changes;
 
   // The caller may reset these.
   std::string last_rejection;
@@ -171,7 +174,8 @@ class DatabaseWriter {
     std::array<std::string, 3> identity() const;  // for Rejections::fatal
   };
 
-  Result<void> apply_net(const PendingChanges& changes);
+  Result<void> apply_net(const PendingChanges& pending);
+  Result<void> write_changes_if_full();
   Upsert upsert_of(const Table& table) const;
   static Upsert upsert_of_account();
   std::string deletion(const SqlTable& table) const;

@@ -51,12 +51,13 @@ Result<void> DatabaseWriter::begin() {
   return waiting.read_parents();
 }
 
-Result<void> DatabaseWriter::apply(const PendingChanges& changes) {
+Result<void> DatabaseWriter::apply(const PendingChanges& pending) {
+  VARVE_TRY(changes.see_events(pending));
   if (!is_observed_) {
-    return apply_net(changes);
+    return apply_net(pending);
   }
   PendingChanges piece;
-  piece.revisions = changes.revisions;
+  piece.revisions = pending.revisions;
   std::unordered_map<std::string, std::size_t> places;
   const auto apply_piece = [&]() -> Result<void> {
     // A cut is alone in its piece, and its sweep must follow the account's status.
@@ -68,7 +69,7 @@ Result<void> DatabaseWriter::apply(const PendingChanges& changes) {
     places.clear();
     return run_queue();
   };
-  for (const PendingChanges::Arrival& arrival : changes.arrivals) {
+  for (const PendingChanges::Arrival& arrival : pending.arrivals) {
     using enum model::Change::Kind;
     const model::Change change = arrival.change();
     const bool is_cut = change.kind == reset || change.kind == end;
@@ -132,6 +133,7 @@ Result<void> DatabaseWriter::run_queue() {
 Result<WaitingRecords::Entries> DatabaseWriter::execute(RowChange& change) {
   const SqlTable& table = *change.table;
   if (change.is_retry) {
+    VARVE_TRY(changes.watch(table, {&change.key, 1}));
     VARVE_ASSIGN(change.owner, waiting.take({change.records, change.key}));
     change.row = {change.owner.get(), 0};
     if (!change.owner) {

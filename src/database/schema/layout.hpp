@@ -14,6 +14,7 @@
 //   varve_status_times   see status_times.hpp
 //   varve_missed, varve_reached   only with a keeper; see missed_times.hpp
 //   varve_delivered, varve_revisions   only after a history; see delivered_records.hpp
+//   varve_changes*    only with --changes; see change_table.hpp
 //   authors, varve_author_checks   only with --app; see author_table.hpp
 //
 // A table is Varve's if it has Varve's index, which goes with the table if that is dropped.
@@ -64,6 +65,7 @@ Result<void> mark_table(Database& database, const std::string& table, std::strin
 // An entry for each field of the decoder's schema, without its origin.
 std::vector<ColumnEntry> offered_entries(const model::ChangeDecoder& decoder);
 
+inline constexpr std::string_view k_changes_table = "varve_changes";
 inline constexpr std::string_view k_lexicons_table = "varve_lexicons";
 inline constexpr std::string_view k_waiting_table = "varve_waiting";
 // The reason of the error that ends a session after the statements of renaming.hpp have run.

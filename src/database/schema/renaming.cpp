@@ -123,6 +123,14 @@ class TableMover {
             {to, from}));
       }
     }
+    // The application looks up what a change names.
+    const std::string changes = own_table_name(prefix_, k_changes_table);
+    VARVE_ASSIGN(const bool has_changes, is_marked(database_, changes));
+    if (has_changes) {
+      VARVE_TRY(database_.run(fmt::format("update {} set table_name = $1 where table_name = $2",
+                                          base::in_quotes(changes)),
+                              {to, from}));
+    }
     const std::array<std::string, 3> objects[] = {
         {"view", view_of(from), view_of(to)}, {"index", marking_index(from), marking_index(to)}};
     for (const auto& [kind, before, after] : objects) {

@@ -8,6 +8,7 @@
 #include "database/drivers/database.hpp"
 #include "database/export_database.hpp"
 #include "tests/life/archive/copies.hpp"
+#include "tests/life/feed/consumer.hpp"
 #include "tests/support.hpp"
 
 namespace varve::test {
@@ -55,10 +56,44 @@ class FeedApplication {
     run("pragma synchronous = off");
   }
 
+  // Call it just before the feed's first start.
+  void consume_changes() {
+    options.keeps_changes = true;
+    const std::int64_t start_us = truth_.events.empty() ? 0 : truth_.events.back().time_us + 1;
+    consumer_.emplace(life_, truth_, *sql_, start_us);
+  }
+  void handle_changes() {
+    if (consumer_) {
+      consumer_->handle_changes();
+    }
+  }
+
+  // A third of all posts break it, and the remainder says which. Returns its path.
+  std::string write_lexicon(std::uint64_t remainder) {
+    constexpr std::uint64_t k_max_valid_event = 6000;
+    std::string texts = R"("")";
+    for (std::uint64_t number = 0; number < k_max_valid_event; ++number) {
+      texts += number % 3 == remainder ? "" : fmt::format(R"(,"<{}>")", number);
+    }
+    const std::string path = scratch_ / "post.json";
+    write_file(path, fmt::format(R"({{"id": "{}", "defs": {{"main": {{"type": "record", "record":
+        {{"type": "object", "properties": {{"text": {{"type": "string", "enum": [{}]}}}}}}}}}}}})",
+                                 k_life_posts, texts));
+    return path;
+  }
+  // After the feed has added that column. restore() could not take it away again.
+  void use_records() {
+    consumer_->has_records = true;
+    saved_.reset();
+  }
+
   void delete_rows() {
     for (const auto& [subject, value] : values()) {
       if (subject.contains(k_life_posts) && life_.one_in(2)) {
         must(sql_->run("delete from posts where uri = $1", {subject}));
+        if (consumer_) {
+          consumer_->forget(subject);
+        }
         state_.deleted[subject] = value;
         if (listed_gaps() != 0 && was_written_since(subject, value, state_.exact_us)) {
           state_.deleted_in_gap.emplace(subject, value);
@@ -188,6 +223,7 @@ class FeedApplication {
   const Repositories& truth_;
   ScratchDirectory scratch_;
   std::unique_ptr<database::Database> sql_;
+  std::optional<ChangeConsumer> consumer_;
   State state_;
   std::optional<State> saved_;
 };

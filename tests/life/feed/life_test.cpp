@@ -6,6 +6,7 @@
 // Once a run has settled:
 // - The tables equal the true repositories, except for the rows that the application has deleted.
 // - A gap is open only if the server lacks events. The tables are then no older than before it.
+// - In three of four lives, a copy that follows varve_changes equals the views (consumer.hpp).
 // - Nothing lies beside the archive, and retention removes all segments and damaged bytes in time.
 //
 // With --history, the accounts have earlier records, and the stream's server often lacks events. No
@@ -37,18 +38,18 @@ constexpr std::int64_t k_day_ns = 24 * 60 * k_minute_ns;
 
 // The simulated stream is slow, so only a busy feed's blocks have many rows. One with a history is
 // quiet too.
-enum class FeedKind : std::uint8_t { busy, quiet, with_history };
+enum class FeedKind : std::uint8_t { busy, quiet, with_history, with_lexicon };
 
 class FeedLife final : public ProductLife, private database::DatabaseObserver {
  public:
   FeedLife(std::uint64_t seed, const std::string& url, FeedKind kind = FeedKind::busy,
            bool is_rebuilt = false)
       : ProductLife(seed), app_(*this, truth_, url), is_rebuilt_(is_rebuilt) {
-    const bool has_history = kind == FeedKind::with_history;
+    const bool has_history =
+        kind == FeedKind::with_history || (kind == FeedKind::with_lexicon && seed % 2 == 0);
     options_.syncs_early = kind != FeedKind::busy;
     options_.urls = {"http://host"};
     options_.archive = k_feed_archive;
-    options_.database = app_.options;
     options_.record.threads = 1;
     options_.record.window_rows = 64;
     options_.record.notify = [this](const std::string& message) { say(message); };
@@ -61,9 +62,19 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
       pass(5, k_minute_ns);
       options_.record.from.seq = 1;
     }
+    if (seed % 4 != 0 || kind == FeedKind::with_lexicon) {
+      app_.consume_changes();
+    }
+    options_.database = app_.options;
+    if (kind == FeedKind::with_lexicon) {
+      options_.is_app = true;
+      options_.record.accounts = AccountServers::options();
+      options_.database.source.open.options["lexicon"] = app_.write_lexicon(0);
+    }
     network_.server.has_key = !has_history;
     must(disk.add_directory("/data"));
     settle();
+    app_.handle_changes();
   }
 
   std::vector<Step> steps() override {
@@ -85,15 +96,18 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
         {"flip a bit in a note", 4, step(&FeedLife::flip_bit_in_note)},
         {"rebuild server", is_rebuilt_ ? 6U : 0U, step(&FeedLife::rebuild_server)},
         {"lose listed rows", 0, step(&FeedLife::lose_listed_rows)},
+        {"change lexicon", options_.is_app ? 14U : 0U, [this] { app_.write_lexicon(below(3)); }},
+        {"add column", options_.is_app ? 2U : 0U, step(&FeedLife::add_column)},
     };
   }
 
-  void check() override {}
+  void check() override { app_.handle_changes(); }
 
   void finish() override {
     network_.server.has_key = true;
     pass(3, k_day_ns / 2);  // the daily check finds the damage that no reader has met
     settle();
+    app_.handle_changes();
     const Printed verified = varve({"verify", k_feed_archive});
     VARVE_RULE(repair_works, verified.exit_code == 0, verified.text());
     judge_archive();
@@ -357,6 +371,12 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
     note_outcome("lost archive");
   }
 
+  void add_column() {
+    options_.database.choice.columns = {"*", "record"};
+    settle();
+    app_.use_records();
+  }
+
   void run_on_full_disk() {
     const std::uint64_t until = 2 + below(30);
     fill_disk(2048);
@@ -461,7 +481,7 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
 };
 
 LifePlan feed_plan(const std::string& url, FeedKind kind = FeedKind::busy) {
-  constexpr std::array k_names{"feed", "quiet feed", "feed with a history"};
+  constexpr std::array k_names{"feed", "quiet feed", "feed with a history", "feed with a lexicon"};
   return {.name = k_names.at(std::to_underlying(kind)),
           .make = [=](std::uint64_t seed) { return std::make_unique<FeedLife>(seed, url, kind); },
           .seeds = 16,
@@ -483,6 +503,7 @@ LifePlan rebuilt_feed_plan(FeedKind kind) {
 const LifeRegistration k_feed_life(feed_plan(""));
 const LifeRegistration k_quiet_feed_life(feed_plan("", FeedKind::quiet));
 const LifeRegistration k_feed_history_life(feed_plan("", FeedKind::with_history));
+const LifeRegistration k_feed_lexicon_life(feed_plan("", FeedKind::with_lexicon));
 
 TEST(FeedLife, KeepsTheTablesTrueWithSqlite) { run_lives(feed_plan("")); }
 
@@ -497,6 +518,15 @@ TEST(FeedLife, KeepsAHistoryTrueWithSqlite) {
   LifePlan plan = feed_plan("", FeedKind::with_history);
   plan.seeds = 6;
   plan.also.insert(plan.also.end(), {"listed account", "gone account"});
+  run_lives(plan);
+}
+
+TEST(FeedLife, KeepsACopyThroughChangedLexiconsWithSqlite) {
+  LifePlan plan = feed_plan("", FeedKind::with_lexicon);
+  plan.seeds = 6;
+  plan.also = {"kill",         "database's gap", "restored database", "live create",
+               "other create", "live update",    "other update",      "live delete",
+               "other delete", "live hide",      "live show"};
   run_lives(plan);
 }
 

@@ -62,6 +62,13 @@ class FeedStatus final : public database::DatabaseObserver, private RecordStatus
     add("varve_feed_open_gaps", "Times whose events the database or the archive still lacks.",
         counters_.open_gaps);
     add("varve_feed_repairs_total", "Repairs and replacements of the archive.", counters_.repairs);
+    metrics.add({"varve_feed_oldest_change_seconds",
+                 "The age of the oldest row of varve_changes; 0 without one.", [this] {
+                   const std::int64_t noted_us = counters_.database.oldest_change_us;
+                   const auto age_us =
+                       static_cast<double>(session_.context().environment.now_us() - noted_us);
+                   return noted_us == 0 ? 0 : std::max(0.0, age_us / 1e6);
+                 }});
     metrics.add({"varve_feed_healthy", "1 while /healthz answers 200.",
                  [this] { return status_.problem().empty() ? 1.0 : 0.0; }});
   }
@@ -157,6 +164,7 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
   VARVE_ASSIGN(options.asked, asked_settings(session, options.record));
   VARVE_ASSIGN(options.remote, serve::remote_options(credential_options(session)));
   VARVE_ASSIGN(options.database, table_options(session.arguments()));
+  options.database.keeps_changes = session.has("changes");
   VARVE_TRY(read_destination(session, options));
   VARVE_ASSIGN(const Format* const format, archive_format(session));
   VARVE_ASSIGN(const Target target, target_of(session, *format, options.archive));
@@ -266,6 +274,8 @@ std::vector<Option> options_of_feed() {
        0, true},
       {"columns", "A,B...", "the tables' columns; * stands for the default ones"},
       {"containing", "TEXT", "keep only rows whose text has this, ignoring case", 0, true},
+      {"changes", "",
+       "list each change of the views in the table varve_changes, until you drop that table"},
       {"prefix", "TEXT", "put this before the name of every table and view"},
       {"archive", "DIR", "the archive (default: the SQLite file's path plus .archive)"},
       {"keep", "DURATION|SIZE",

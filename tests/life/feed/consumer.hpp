@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The part of a feed's application that knows only varve_changes. It looks up what each change
+// names, and keeps a copy of the views. All its state is in the database, and is restored with it.
+#pragma once
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <string>
+
+#include "database/drivers/database.hpp"
+#include "tests/life/archive/network.hpp"
+
+namespace varve::test {
+
+class ChangeConsumer {
+ public:
+  // `start_us`: no event before it is live.
+  ChangeConsumer(ProductLife& life, const Repositories& truth, database::Database& sql,
+                 std::int64_t start_us)
+      : life_(life), truth_(truth), sql_(sql), start_us_(start_us) {
+    query("create table copied (uri text primary key, did text, value text)");
+    query("create table handled (id bigint primary key, uri text, is_live_record integer)");
+  }
+
+  // The application has deleted this row itself. FeedApplication judges whether it may return.
+  void forget(const std::string& uri) {
+    query("delete from copied where uri = $1", {uri});
+    query(
+        "update handled set is_live_record = 0 where id = "
+        "(select max(id) from handled where uri = $1 and is_live_record = 1)",
+        {uri});
+  }
+
+  void handle_changes() {
+    query("begin");
+    for (const auto& change :
+         query("select id, table_name, uri, did, action, (select 1 where live) "
+               "from varve_changes order by id")) {
+      handle(change[0], change[1], change[2], change[3], change[4], !change[5].empty());
+    }
+    query("delete from varve_changes");
+    query("commit");
+    const auto shown =
+        query(rows_of("posts") + " union all " + rows_of("profiles") + " order by 1");
+    const auto copied = query("select uri, did, value from copied order by 1");
+    const auto [ours, theirs] = std::ranges::mismatch(copied, shown);
+    VARVE_RULE(one_meaning, copied == shown,
+               fmt::format("the copy has {}, and the views have {}",
+                           ours == copied.end() ? "no more" : (*ours)[0] + ' ' + (*ours)[2],
+                           theirs == shown.end() ? "no more" : (*theirs)[0] + ' ' + (*theirs)[2]));
+  }
+
+  bool has_records = false;  // the tables have the column `record`
+
+ private:
+  database::Database::Rows query(const std::string& text,
+                                 const database::Database::Texts& values = {}) {
+    return must(sql_.query(text, values), text.c_str());
+  }
+
+  std::string rows_of(const std::string& table) const {
+    return fmt::format("select uri, did, cid{} from active_{}",
+                       has_records ? " || coalesce(cast(record as text), '')" : "", table);
+  }
+
+  void handle(const std::string& id, const std::string& table, const std::string& uri,
+              const std::string& did, const std::string& action, bool is_live) {
+    VARVE_RULE(one_meaning, query("select 1 from handled where id >= " + id).empty(),
+               "the id " + id + " does not increase");
+    const bool is_live_record = is_live && (action == "create" || action == "update");
+    query(fmt::format("insert into handled values ({}, $1, {:d})", id, is_live_record), {uri});
+    life_.note((is_live ? "live " : "other ") + action);
+    if (is_live_record) {
+      judge_live(uri);
+    }
+    if (table != "accounts") {
+      query("delete from copied where uri = $1", {uri});
+      query("insert into copied " + rows_of(table) + " where uri = $1", {uri});
+      return;
+    }
+    query("delete from copied where did = $1", {did});
+    for (const char* const each : {"posts", "profiles"}) {
+      query("insert into copied " + rows_of(each) + " where did = $1", {did});
+    }
+  }
+
+  // Each version that was written since the start allows one live change. A resync only repeats a
+  // version, and a history has older ones.
+  void judge_live(const std::string& uri) {
+    std::set<std::string> values{""};
+    std::size_t written = 0;
+    for (const Repositories::Version& version : truth_.versions.at(uri)) {
+      written += values.insert(version.value).second && version.time_us >= start_us_ ? 1U : 0U;
+    }
+    const auto live = query("select 1 from handled where uri = $1 and is_live_record = 1", {uri});
+    VARVE_RULE(told_beforehand, live.size() <= written,
+               fmt::format("{} has had {} live changes, but only {} writes since the start", uri,
+                           live.size(), written));
+  }
+
+  ProductLife& life_;
+  const Repositories& truth_;
+  database::Database& sql_;
+  const std::int64_t start_us_;
+};
+
+}  // namespace varve::test

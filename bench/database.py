@@ -9,9 +9,11 @@ with the same settings, and then builds the same indexes.
 into its own database. `--short` measures only that, and takes about two minutes.
 
 `--only "own records"` selects the measurements of feed_lag.py, which take about three minutes.
-`--only "page indexes"` selects those of page_indexes.py.
+`--only "page indexes"` selects those of page_indexes.py, and `--only changes` those of
+feed_changes.py, which need Node.js and npm.
 """
 
+import argparse
 import contextlib
 import json
 import os
@@ -27,6 +29,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from feed_changes import Place, measure_cost, measure_lag
 from feed_lag import measure_own_records
 from measure import VARVE, Report, options, scratch_directory
 from page_indexes import measure_page_indexes
@@ -258,13 +261,24 @@ def measure(report: Report, name: str, feed: pathlib.Path, server: Any, rounds: 
         report.note(f"{name}, {figure}", statistics.median(one[index] for one in results), unit)
 
 
+def measure_changes(report: Report, arguments: argparse.Namespace) -> None:
+    with contextlib.closing(DATABASES["Server"]("")) as server:
+        for place in (
+            Place("SQLite", DATABASES["Sqlite"], lambda: processor_seconds(None)),
+            Place("PostgreSQL", lambda _: server.database(), lambda: processor_seconds(server)),
+        ):
+            measure_cost(report, place, arguments.earlier, arguments.events, arguments.rounds)
+            measure_lag(report, place, arguments.seconds)
+
+
 def main() -> None:
     parser = options(__doc__)
     parser.add_argument("--millions", type=float, nargs="+", default=[2, 20])
     parser.add_argument("--short", action="store_true", help="compare only `varve feed`")
-    parser.add_argument("--earlier", metavar="PROGRAM", help="of a release, for the own records")
+    parser.add_argument("--earlier", metavar="PROGRAM", help="of a release, to compare with")
     parser.add_argument("--seconds", type=float, default=25, help="of each rate of own records")
     parser.add_argument("--records", type=int, default=500_000, help="for the page indexes")
+    parser.add_argument("--events", type=int, default=100_000, help="per round of the changes")
     arguments = parser.parse_args()
     report = Report("database")
     if arguments.only in "own records" and not arguments.short:
@@ -274,6 +288,8 @@ def main() -> None:
             for name, one in ("SQLite", None), ("PostgreSQL", server):
                 measure_page_indexes(report, name, arguments.records, one, DATABASES["Sqlite"],
                                      processor_seconds)
+    if arguments.only in "changes" and not arguments.short:
+        measure_changes(report, arguments)
     if arguments.only in "SQLite":
         compare_feed(report, "SQLite", None)
     if arguments.only in "PostgreSQL":

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Notifies the author of a post about each live like. See docs/guide/feed.md#act-on-each-change.
+//
+//   varve feed URL --table posts --table likes --changes -o app.db
+//   npm install better-sqlite3 && node notify_likes.mjs app.db
+//
+// For PostgreSQL, install pg, and pass an address such as postgresql:///app.
+//
+// A notification is a row of the table `notifications`. It commits together with the deletion of
+// its change, so a crash neither loses nor repeats it.
+import { setTimeout as sleep } from "node:timers/promises";
+
+// A short transaction, because the feed cannot write to SQLite meanwhile.
+const BATCH = 500;
+const POLL_MS = 20;
+
+const CREATE = `create table if not exists notifications (
+  like_uri text primary key, recipient text not null, sender text not null)`;
+const TAKE = `delete from varve_changes
+  where id in (select id from varve_changes order by id limit ${BATCH}) returning *`;
+// The views have neither a like that was withdrawn since, nor a hidden account.
+const NOTIFY = `insert into notifications
+  select l.uri, p.did, l.did from active_likes l join active_posts p on p.uri = l.subject_uri
+  where l.uri = $1 on conflict do nothing returning *`;
+
+async function openSqlite(path) {
+  const { default: Database } = await import("better-sqlite3");
+  const db = new Database(path, { fileMustExist: true, timeout: 60_000 });
+  const hasChanges = db.prepare("select 1 from varve_changes limit 1");
+  const statements = new Map();
+  return {
+    begin: "begin immediate",
+    query(text, ...values) {
+      if (!statements.has(text)) statements.set(text, db.prepare(text.replace("$1", "?")));
+      const statement = statements.get(text);
+      return statement.reader ? statement.all(values) : statement.run(values);
+    },
+    async waitForChanges() {
+      while (!hasChanges.get()) await sleep(POLL_MS);
+    },
+  };
+}
+
+async function openPostgres(connectionString) {
+  const { default: pg } = await import("pg");
+  const client = new pg.Client({ connectionString });
+  let wake;
+  const nextNotification = () => new Promise((resolve) => (wake = resolve));
+  let notified = nextNotification();
+  client.on("notification", () => wake());
+  await client.connect();
+  await client.query("listen varve_changes");
+  return {
+    begin: "begin",
+    query: async (text, ...values) => (await client.query(text, values)).rows,
+    // It returns at once if a notification came while the last changes were handled.
+    async waitForChanges() {
+      await notified;
+      notified = nextNotification();
+    },
+  };
+}
+
+// Returns the number of changes.
+async function handleChanges(db) {
+  const sent = [];
+  await db.query(db.begin);
+  const changes = await db.query(TAKE);
+  // `returning` promises no order.
+  for (const change of changes.sort((a, b) => a.id - b.id)) {
+    if (change.table_name === "likes" && change.action === "create" && change.live) {
+      sent.push(...(await db.query(NOTIFY, change.uri)));
+    }
+  }
+  await db.query("commit");
+  for (const one of sent) console.log(`${one.recipient}: ${one.sender} has sent ${one.like_uri}`);
+  return changes.length;
+}
+
+const [address] = process.argv.slice(2);
+if (!address) {
+  console.error("usage: node notify_likes.mjs SQLITE_FILE | POSTGRESQL_ADDRESS");
+  process.exit(64);
+}
+const db = await (/^postgres(ql)?:/.test(address) ? openPostgres : openSqlite)(address);
+await db.query(CREATE);
+for (;;) {
+  if ((await handleChanges(db)) < BATCH) await db.waitForChanges();
+}

@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""examples/notify_likes.mjs and the guide's handler, against a running feed. `run` starts it."""
+
+import os
+import pathlib
+import subprocess
+import unittest
+
+import pages
+from evolving import CID, Evolving, OnPostgres
+from recording import wait_until
+
+PACKAGES = pathlib.Path(os.environ["PACKAGES"])
+POST, LIKE = "app.bsky.feed.post", "app.bsky.feed.like"
+
+
+class AnyHandler:
+    def command(self):
+        return ["feed", self.stream.url, "--table", "posts", "--table", "likes", "--changes",
+                "--history", "-o", self.db.target[-1], "--archive", self.archive,
+                *self.network.options()]
+
+    def words_of_handler(self):
+        return [PACKAGES / "notify_likes.mjs", self.db.target[-1]]
+
+    def start_handler(self):
+        handler = subprocess.Popen(["node", *self.words_of_handler()], cwd=self.directory,
+                                   stdout=subprocess.DEVNULL)
+        self.addCleanup(handler.wait)
+        self.addCleanup(handler.kill)
+        return handler
+
+    def test_each_live_like_notifies_once(self):
+        bob = self.network.add_account(self.server)
+        like = {"subject": {"uri": f"at://{self.ada.did}/{POST}/p", "cid": CID}}
+        with self.network.unseen():
+            self.ada.put(POST, "p", {"text": "hello"})
+            bob.put(LIKE, "old", like)
+        self.feed()
+        self.assertEqual(self.values("select count(*) from varve_changes"), [2])
+        self.start(*self.command())
+        expected = set()
+        for turn in range(3):
+            handler = self.start_handler()
+            wait_until(lambda: self.columns("notifications"))
+            for number in range(600):
+                bob.put(LIKE, f"{turn}-{number}", like)
+                expected.add((f"at://{bob.did}/{LIKE}/{turn}-{number}", self.ada.did, bob.did))
+            wait_until(lambda: len(self.values("select 1 from notifications")) > 600 * turn)
+            self.assertIsNone(handler.poll())
+            if turn < 2:
+                handler.kill()
+        wait_until(lambda: self.values("select count(*) from likes") == [1801])
+        wait_until(lambda: not self.values("select 1 from varve_changes"))
+        self.assertEqual(set(self.values("select * from notifications")), expected)
+
+
+class Sqlite(AnyHandler, Evolving):
+    pass
+
+
+class Postgres(OnPostgres, AnyHandler, Evolving):
+    pass
+
+
+class Guide(AnyHandler, Evolving):
+    def new_database(self, _):
+        return super().new_database("posts")
+
+    def words_of_handler(self):
+        program = PACKAGES / "guide.mjs"
+        program.write_text(pages.block("docs/guide/feed.md", "Act on each change", "js"))
+        return [program]
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -418,6 +418,7 @@ Result<Database::Texts> DatabaseWriter::unconfirmed_accounts() {
 
 Result<void> DatabaseWriter::put_accounts(const SqlTable& table, const PendingChanges& pending,
                                           bool trusts_archive) {
+  VARVE_TRY(write_changes_if_full());
   std::set<std::string> outdated;
   if (!trusts_archive) {
     VARVE_ASSIGN(outdated, status_times.outdated(pending.accounts));

@@ -4,8 +4,9 @@
 
 The application reads a page from the view, edits one of the feed's rows and inserts into a table of
 its own, every 20 ms and with a limit of two seconds. Meanwhile a table of a million rows gets an
-edited description, a new field, a stricter rule and a rollback. The peer is the same application
-without a feed. It exits with 1 if a statement has failed. `--short` takes 100,000 rows.
+edited description, a new field, a stricter rule and a rollback, and the lexicons get a new record
+type. The peer is the same application without a feed. It exits with 1 if a statement has failed.
+`--short` takes 100,000 rows.
 """
 
 import contextlib
@@ -31,15 +32,16 @@ VERSIONS: dict[str, dict[str, Any]] = {
     "a new field": {"text": TEXT, "mood": TEXT},
     "a stricter rule": {"text": TEXT | {"maxLength": 100}, "mood": TEXT},
     "a rollback": {"text": TEXT},
+    "a new record type": {"text": TEXT},
 }
 Client = Callable[[str], bool]  # whether the statement has succeeded
 
 
-def write_lexicon(folder: pathlib.Path, properties: dict[str, Any]) -> None:
+def write_lexicon(folder: pathlib.Path, properties: dict[str, Any], nsid: str = NOTE) -> None:
     main = {"type": "record", "key": "any", "record": {"type": "object", "properties": properties}}
     folder.mkdir(exist_ok=True)
-    text = json.dumps({"lexicon": 1, "id": NOTE, "defs": {"main": main}})
-    (folder / "note.json").write_text(text)
+    text = json.dumps({"lexicon": 1, "id": nsid, "defs": {"main": main}})
+    (folder / f"{nsid}.json").write_text(text)
 
 
 def event(key: int) -> str:
@@ -114,7 +116,8 @@ def deploy(report: Report, name: str, database: Any, url: str, rows: int) -> int
             longest, _ = use(client, rows, threading.Thread(target=time.sleep, args=[IDLE_S]))
             report.note(f"{name}, no feed, longest wait", 1000 * longest, "ms")
             for change, properties in VERSIONS.items():
-                write_lexicon(work / "lexicons", properties)
+                is_new_type = change == "a new record type"
+                write_lexicon(work / "lexicons", properties, f"{NOTE}Like" if is_new_type else NOTE)
                 began = time.monotonic()
                 longest, failures = use(client, rows, threading.Thread(target=feed))
                 assert ends[-1].returncode == 0, ends[-1].stderr

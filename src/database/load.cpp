@@ -125,7 +125,7 @@ Result<void> DatabaseLoad::recall_delivered(std::size_t table) {
   return {};
 }
 
-Result<void> DatabaseLoad::recall_revisions() {
+Result<void> DatabaseLoad::recall_revisions(std::span<const std::string> collections) {
   constexpr std::size_t k_max_pending_revisions = 10'000;
   DeliveredRecords& delivered = session.writer.delivered;
   PendingChanges pending;
@@ -138,7 +138,11 @@ Result<void> DatabaseLoad::recall_revisions() {
     }
     return delivered.add_revisions(std::exchange(pending.revisions, {}));
   };
-  VARVE_TRY(session.run.feed.replay(snapshot, rows, add, findings));
+  Predicate wanted = rows;
+  for (const std::string& collection : collections) {
+    wanted.terms.push_back({"collection", collection});
+  }
+  VARVE_TRY(session.run.feed.replay(snapshot, std::move(wanted), add, findings));
   return delivered.add_revisions(pending.revisions);
 }
 

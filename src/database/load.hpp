@@ -38,8 +38,9 @@ struct DatabaseLoad {
   Result<void> fill_accounts();
   // Enters what an existing table has had into a new varve_delivered, as far as the store shows it.
   Result<void> recall_delivered(std::size_t table);
-  // Enters the revisions of the rows that a load has passed into varve_revisions.
-  Result<void> recall_revisions();
+  // Enters the revisions of the rows that a load has passed into varve_revisions: those of some
+  // collections, or without any, of all.
+  Result<void> recall_revisions(std::span<const std::string> collections);
   // Gives `take` the live records of a table after a seq, in the order of the log.
   Result<void> read_live_rows(std::size_t table, bool only_kept,
                               const std::function<Result<void>(Rows)>& take,

@@ -86,9 +86,8 @@ class DatabaseSetUp final : private FindingSink {
           "it, stop this command and drop the tables " +
           layout_.own(k_revisions_table) + " and " + layout_.own("varve_delivered"));
     }
-    loads_ =
-        lacks_accounts_ || lacks_delivered() || run_.must_reconcile || has_need(Need::first_load);
-    if (loads_ || has_need(Need::new_columns)) {
+    loads_all_ = lacks_accounts_ || lacks_delivered() || run_.must_reconcile;
+    if (loads_all_ || has_need(Need::first_load) || has_need(Need::new_columns)) {
       run_.counters.loading = 1;
       VARVE_TRY(prepare_load());
     } else {
@@ -155,15 +154,16 @@ class DatabaseSetUp final : private FindingSink {
         VARVE_TRY(session_.writer.start(layout_.tables[at]));
       }
     }
-    if (loads_) {
+    const bool loads = loads_all_ || has_need(Need::first_load);
+    if (loads) {
       VARVE_TRY(load());
     }
     VARVE_ASSIGN(const InvalidTallies invalid, count_loaded_invalid(session_, plans_));
-    VARVE_TRY(session_.writer.authors.open(options_.authors, loads_));
+    VARVE_TRY(open_authors());
     // A waiting record may have an outdated verdict, which the check replaces first.
     if (!has_need(Need::new_columns)) {
       using Search = WaitingRecords::Search;
-      VARVE_TRY(session_.writer.retry(loads_ ? Search::all_tables : Search::all_keys));
+      VARVE_TRY(session_.writer.retry(loads ? Search::all_tables : Search::all_keys));
     }
     VARVE_TRY(database_.run("delete from " + place_table_));
     VARVE_ASSIGN(const auto version,
@@ -183,6 +183,16 @@ class DatabaseSetUp final : private FindingSink {
       run_.observer.warn(fmt::format("--reconcile deleted {} row(s)", session_.writer.deleted));
     }
     run_.must_reconcile = false;
+    return {};
+  }
+
+  Result<void> open_authors() {
+    VARVE_TRY(session_.writer.authors.open(options_.authors, loads_all_));
+    for (std::size_t at = 0; at < plans_.size() && !loads_all_; ++at) {
+      if (plans_[at].need == Need::first_load) {
+        VARVE_TRY(session_.writer.authors.see_loaded_table(layout_.tables[at]));
+      }
+    }
     return {};
   }
 
@@ -345,9 +355,11 @@ class DatabaseSetUp final : private FindingSink {
     // Rewriting rows would undo the changes that the damage hides.
     may_skip_damage_ = !run_.must_reconcile && !has_need(Need::new_columns);
     const std::int64_t loaded_before = run_.counters.loaded;
+    Database::Texts new_collections;
     for (std::size_t at = 0; at < needs_.size() && damage_; ++at) {
       if (needs_[at] == Need::first_load) {
         VARVE_TRY(create_table(at));
+        new_collections.push_back(layout_.tables[at].collection);
       }
     }
     if (damage_ && run_.must_reconcile) {
@@ -357,7 +369,7 @@ class DatabaseSetUp final : private FindingSink {
       VARVE_TRY(load_.fill_accounts());
     }
     if (damage_ && session_.writer.delivered.exists()) {
-      VARVE_TRY(load_.recall_revisions());
+      VARVE_TRY(load_.recall_revisions(loads_all_ ? Database::Texts() : new_collections));
     }
     return damage_;
   }
@@ -414,7 +426,8 @@ class DatabaseSetUp final : private FindingSink {
   std::vector<Need> needs_;       // likewise; what is left to do
   bool has_new_names_ = false;    // see renaming.hpp
   Database::Texts checked_;       // the messages about the checks of a reconcile
-  bool loads_ = false;            // more than new columns or rules
+  // Otherwise a new table costs nothing for the rows of the others, during which SQLite is locked.
+  bool loads_all_ = false;
   bool lacks_accounts_ = false;
   bool may_skip_damage_ = false;
 };

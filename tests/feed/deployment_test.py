@@ -138,6 +138,23 @@ class AnyDatabase:
         self.feed()
         self.assertEqual(self.values("select asked_us from varve_author_checks"), [5])
 
+    def test_a_new_table_brings_its_authors_and_revisions_and_no_others(self):
+        like, bob = "org.example.like", self.network.add_account(self.server)
+        self.lexicon(NOTE, {"text": TEXT})
+        self.feed("--collection", like)
+        self.ada.put(NOTE, "a", {"text": "a"})
+        bob.put(like, "b", {})
+        self.feed()
+        self.db.run("delete from varve_revisions")
+        self.assertEqual(self.values("select did from authors"), [self.ada.did])
+        self.lexicon(like, {})
+        self.at_each_transaction("insert into seen select did from varve_revisions "
+                                 "where not exists (select 1 from seen)")
+        self.db.run("create table seen (did text)")
+        self.feed()
+        self.assertCountEqual(self.values("select did from authors"), [self.ada.did, bob.did])
+        self.assertEqual(self.values("select did from seen"), [bob.did])
+
 
 class Sqlite(AnyDatabase, Evolving):
     DROP_WATCH = "drop trigger watch"

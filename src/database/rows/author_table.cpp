@@ -103,20 +103,26 @@ Result<void> AuthorTable::open(AuthorSource* source, bool has_loaded) {
   return {};
 }
 
-Result<void> AuthorTable::add_all() {
-  std::vector<std::string> tables{authors_};
-  for (const Table& table : layout_.tables) {
-    if (makes_authors(table)) {
-      tables.push_back(base::in_quotes(table.name));
-    }
-  }
-  for (const std::string& table : tables) {
-    VARVE_ASSIGN(const auto dids, database_.run("select distinct did from " + table));
-    for (const std::string& did : dids) {
-      note_did(removers_, did);
-    }
+Result<void> AuthorTable::doubt_accounts_of(const std::string& quoted_table) {
+  VARVE_ASSIGN(const auto dids, database_.run("select distinct did from " + quoted_table));
+  for (const std::string& did : dids) {
+    note_did(removers_, did);
   }
   return {};
+}
+
+Result<void> AuthorTable::add_all() {
+  for (const Table& table : layout_.tables) {
+    VARVE_TRY(see_loaded_table(table));
+  }
+  return doubt_accounts_of(authors_);
+}
+
+Result<void> AuthorTable::see_loaded_table(const Table& table) {
+  if (!exists_ || !makes_authors(table)) {
+    return {};
+  }
+  return doubt_accounts_of(base::in_quotes(table.name));
 }
 
 void AuthorTable::see_records(const Table& table, std::span<const SqlRow> rows) {

@@ -36,6 +36,7 @@ class AuthorTable {
   Result<void> open(AuthorSource* source, bool has_loaded);
 
   // These note the accounts for the next write().
+  Result<void> see_loaded_table(const Table& table);
   void see_records(const Table& table, std::span<const SqlRow> rows);
   void see_removals(const Table& table, std::span<const std::string> uris);
   void see_accounts(const PendingAccounts& accounts);
@@ -68,6 +69,7 @@ class AuthorTable {
   Result<bool> attempt(const std::function<Result<Database::Texts>()>& change);
   Result<Database::Texts> change_each(const std::string& statement, const Database::Texts& dids);
   Result<void> add_all();
+  Result<void> doubt_accounts_of(const std::string& quoted_table);
   Result<void> add_checks(const Database::Texts& dids);
   Result<void> add_rows(const Database::Texts& dids);
   Result<void> remove_absent(const Database::Texts& dids);

@@ -90,9 +90,9 @@ void IndexBuilder::give_up(const Error& error) {
   state_ = State::failed;
   due_at_ = Clock::now() + k_index_retry_interval;
   const std::string warning = fmt::format(
-      "the indexes for pages cannot be created: {}; the feed tries again later, and at its next "
+      "{} cannot be created: {}; the feed tries again later, and at its next "
       "start, unless you run: {}",
-      error.message, statement_);
+      subject_, error.message, statement_);
   if (session_.run.counters.said.insert(warning).second) {
     session_.run.observer.warn(warning);
   }
@@ -110,14 +110,14 @@ Result<void> IndexBuilder::start_next_step() {
   if (!step) {
     return {};
   }
+  subject_ = fmt::format("the index of {}.{}", step->target.table, step->target.column);
   if (!others.empty()) {
-    say_once("an index for pages waits for the earlier build of " + others);
+    say_once(fmt::format("{} waits for the earlier build of {}", subject_, others));
     due_at_ = Clock::now() + k_other_build_interval;
     return {};
   }
   if (step->kind == IndexStep::Kind::build) {
-    say_once(fmt::format("building the index of {}.{} in the background", step->target.table,
-                         step->target.column));
+    say_once(fmt::format("building {} in the background", subject_));
   }
   statement_ = statement_of(*step);
   due_at_ = Clock::now() + k_index_watch_interval;
@@ -152,7 +152,7 @@ Result<void> IndexBuilder::watch_step() {
                    {statement_}));
   VARVE_TRY(database_.run("commit"));
   if (!blockers.empty()) {
-    say_once("an index for pages waits for the transaction of " + blockers);
+    say_once(fmt::format("{} waits for the transaction of {}", subject_, blockers));
   }
   return {};
 }

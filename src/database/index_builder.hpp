@@ -43,6 +43,7 @@ class IndexBuilder {
   State state_ = State::working;
   Clock::time_point due_at_;  // of the next step, or of the next question about the running one
   std::string statement_;     // the last that was started
+  std::string subject_;       // of the current step, for messages
   std::unique_ptr<BackgroundStatement> running_;
 };
 

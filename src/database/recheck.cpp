@@ -27,6 +27,8 @@ constexpr CheckPace k_pace_of_one_writer{std::chrono::milliseconds(100), 64};
 // Only the rows are locked, and a distant server spends most of the time on round trips.
 constexpr CheckPace k_pace_of_row_locks{std::chrono::milliseconds(250), 1024};
 constexpr std::size_t k_max_rows_per_check = 16'384;
+// A smaller check ends at once.
+constexpr std::int64_t k_min_announced_rows = 10'000;
 
 // SQLite has no queue of writers. One that has waited polls again after at most half of that time
 // and a few milliseconds, or after 100 ms. A shorter pause could fall between two of its polls.
@@ -51,6 +53,11 @@ class TableRecheck {
       VARVE_ASSIGN(rows_before_, count_rows(database_, base::in_quotes(table_.name)));
       return {};
     }));
+    if (rows_before_ >= k_min_announced_rows) {
+      run_.observer.say(
+          fmt::format("checking {} rows of {}; if that is interrupted, the next start continues it",
+                      rows_before_, table_.name));
+    }
     VARVE_TRY(load_.read_live_rows(
         at_, false, [this](DatabaseLoad::Rows some) { return take(some); }, check_.through_seq));
     VARVE_TRY(Result<void>(load_.damage));

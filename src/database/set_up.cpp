@@ -114,37 +114,49 @@ class DatabaseSetUp final : private FindingSink {
 
   bool has_need(Need need) const { return std::ranges::count(needs_, need) != 0; }
 
+  // Each transaction locks one table or one view. Some clients use a table before its view, and
+  // others after it, so whoever holds one while waiting for the other blocks those that it awaits.
   Result<void> change_existing_tables() {
-    using enum SchemaStep::Kind;
-    Database::Texts views;
-    Database::Texts tables;
-    for (std::size_t at = 0; at < plans_.size(); ++at) {
-      const DatabaseLayout::Table& table = layout_.tables[at];
-      if (plans_[at].has(add_column)) {
-        tables.push_back(table.name);
-      }
-      if (plans_[at].has(create_view)) {
-        VARVE_ASSIGN(const auto shown, stored_columns(database_, table.view));
-        if (!shown.empty()) {
-          views.push_back(table.view);
-        }
-      }
-    }
-    VARVE_TRY(database_.lock_for_change(views, tables));
     for (std::size_t at = 0; at < plans_.size(); ++at) {
       if (needs_[at] != Need::first_load) {
-        VARVE_TRY(layout_.apply(database_, layout_.tables[at], plans_[at]));
+        VARVE_TRY(layout_.begin_plan(database_, layout_.tables[at], plans_[at]));
       }
     }
-    // An empty table of accounts would pass for a complete one, and show what is taken down.
-    const bool may_commit = place_ && !lacks_accounts_;
-    const bool has_work = run_.counters.loading != 0 || !views.empty();
-    if (has_work && may_commit && database_.dialect().changes_lock_readers) {
-      VARVE_TRY(database_.run("commit"));
-      report_app_columns(run_);
-      VARVE_TRY(database_.begin());
+    for (std::size_t at = 0; at < plans_.size(); ++at) {
+      const DatabaseLayout::Table& table = layout_.tables[at];
+      if (plans_[at].has(SchemaStep::Kind::add_column)) {
+        VARVE_TRY(database_.lock_for_change({}, {table.name}));
+        VARVE_TRY(DatabaseLayout::add_columns(database_, table, plans_[at]));
+        VARVE_TRY(release_readers());
+      }
+      if (plans_[at].has(SchemaStep::Kind::create_view)) {
+        VARVE_TRY(update_view(table, plans_[at]));
+        VARVE_TRY(release_readers());
+      }
     }
     return {};
+  }
+
+  Result<void> update_view(const DatabaseLayout::Table& table, const TablePlan& plan) {
+    VARVE_ASSIGN(const auto shown, stored_columns(database_, table.view));
+    if (!shown.empty()) {
+      VARVE_TRY(database_.lock_for_change({table.view}, {}));
+    }
+    VARVE_ASSIGN(const std::string warning, layout_.update_view(database_, table, plan));
+    if (!warning.empty()) {
+      run_.observer.warn(warning);
+    }
+    return {};
+  }
+
+  // An empty table of accounts would pass for a complete one, and show what is taken down.
+  Result<void> release_readers() {
+    if (!place_ || lacks_accounts_ || !database_.dialect().changes_lock_readers) {
+      return {};
+    }
+    VARVE_TRY(database_.run("commit"));
+    report_app_columns(run_);
+    return database_.begin();
   }
 
   Result<void> load_and_commit() {
@@ -376,7 +388,8 @@ class DatabaseSetUp final : private FindingSink {
 
   Result<void> create_table(std::size_t at) {
     VARVE_ASSIGN(plans_[at], layout_.plan(database_, layout_.tables[at]));
-    VARVE_TRY(layout_.apply(database_, layout_.tables[at], plans_[at]));
+    VARVE_TRY(layout_.begin_plan(database_, layout_.tables[at], plans_[at]));
+    VARVE_TRY(layout_.update_view(database_, layout_.tables[at], plans_[at]));
     VARVE_TRY(load_.fill(at));
     needs_[at] = Need::nothing;
     return add_page_indexes(session_, at, plans_[at]);

@@ -253,9 +253,31 @@ class Postgres(OnPostgres, AnyDatabase, Evolving):
         self.db.run("""drop view active_note;
                        create view active_note as select text from note union select 'more'""")
         self.lexicon(NOTE, {"text": TEXT, "n": INTEGER, "m": INTEGER})
-        self.assertIn("if you have redefined it, give it another name", self.feed(code=74))
-        self.db.run("alter view active_note rename to mine")
+        self.assertRegex(self.feed(), r"active_note stays as it is, .* column\(s\) yourself: m\n")
+        self.assertEqual(self.columns("active_note"), ["text"])
+        self.assertNotIn("stays as it is", self.feed())
+
+    def test_a_new_field_takes_no_name_from_a_column_of_the_view(self):
+        self.lexicon(NOTE, {"body": TEXT})
+        self.ada.put(NOTE, "a", {"body": "old", "text": "new"})
         self.feed()
+        self.db.run("alter table active_note rename column body to text")
+        self.lexicon(NOTE, {"body": TEXT, "text": TEXT})
+        self.assertIn("so it shows note.text as text_2", self.feed())
+        self.assertEqual(self.values("select text, text_2 from active_note"), [("old", "new")])
+
+    def test_a_view_of_another_role_gets_its_column_after_the_advised_grant(self):
+        self.db.run("create role feeder login; create role publisher;"
+                    "grant all on schema public to feeder")
+        self.db.target[-1] = self.db.url.replace("varve@", "feeder@")
+        self.lexicon(NOTE, {"text": TEXT})
+        self.feed()
+        self.db.run("alter view active_note owner to publisher")
+        self.lexicon(NOTE, {"text": TEXT, "n": INTEGER})
+        (advice,) = re.findall(r"belongs to the role publisher; run `(.*)`", self.feed(code=77))
+        self.db.run(advice)
+        self.feed()
+        self.assertEqual(self.columns("active_note")[-1], "n")
 
     def test_a_view_frees_the_name_of_a_column_that_was_renamed(self):
         self.lexicon(NOTE, {"text": TEXT})
@@ -286,7 +308,7 @@ class Postgres(OnPostgres, AnyDatabase, Evolving):
         running.wait_for("checked the rows")
         self.assertEqual(self.values("select n from active_note"), [1])
 
-    def test_a_change_of_the_schema_locks_the_view_before_its_table(self):
+    def test_a_change_of_the_schema_never_holds_both_a_view_and_its_table(self):
         self.lexicon(NOTE, {"text": TEXT})
         self.feed()
         self.db.run("""
@@ -300,7 +322,7 @@ class Postgres(OnPostgres, AnyDatabase, Evolving):
         self.lexicon(NOTE, {"text": TEXT, "n": INTEGER})
         self.feed()
         held = self.values("select names from held where names is not null order by n")
-        self.assertEqual((held[0], held[-1]), ("active_note", "active_note note"))
+        self.assertEqual(set(held), {"active_note", "note"})
 
     def test_hash_indexes_are_replaced_and_any_length_fits(self):
         self.lexicon(NOTE, {"board": URI, "gone": URI, "to": TEXT | {"format": "did"}})
@@ -329,7 +351,7 @@ class Postgres(OnPostgres, AnyDatabase, Evolving):
         # A concurrent build waits for this snapshot, although it has no lock on the table.
         with self.transaction("set transaction isolation level repeatable read"):
             running = self.start(*self.command())
-            running.wait_for(r"an index for pages waits for the transaction of .*report")
+            running.wait_for(r"index of note.subject_uri waits for the transaction of .*report")
             self.ada.put(NOTE, "a", {"subject": {"uri": BOARD, "cid": CID}})
             wait_until(lambda: self.values("select subject_uri from active_note") == [BOARD])
             running.stop(signal.SIGKILL)

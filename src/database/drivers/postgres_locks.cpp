@@ -5,6 +5,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <thread>
 #include <vector>
@@ -90,17 +91,33 @@ class RelationLocker {
     return {};
   }
 
+  // Fails unless this role may change the view.
+  Result<std::string> owner_of(const std::string& view) {
+    VARVE_ASSIGN(
+        const auto rows,
+        database_.query(
+            "select relowner::regrole, pg_has_role(relowner, 'usage'), quote_ident(current_user) "
+            "from pg_class where oid = quote_ident($1)::regclass",
+            {view}));
+    const Database::Texts& row = rows.at(0);
+    if (row[1] == "t") {
+      return row[0];
+    }
+    auto refusal = fail(
+        ErrorCode::io, "view-owner",
+        fmt::format("the view {0} must change, but belongs to the role {1}; run `grant {1} to {2}`",
+                    view, row[0], row[2]),
+        "PostgreSQL");
+    refusal.error().system_errno = EACCES;
+    return refusal;
+  }
+
   Result<void> attempt(Clock::duration time) {
     Database::Texts statements;
     for (const std::string& view : views_) {
       // This changes nothing. `lock table` would also lock each table that the view reads.
-      VARVE_ASSIGN(
-          const auto owners,
-          database_.run(
-              "select relowner::regrole from pg_class where oid = quote_ident($1)::regclass",
-              {view}));
-      statements.push_back(
-          fmt::format("alter table {} owner to {}", base::in_quotes(view), owners.at(0)));
+      VARVE_ASSIGN(const std::string owner, owner_of(view));
+      statements.push_back(fmt::format("alter table {} owner to {}", base::in_quotes(view), owner));
     }
     for (const std::string& table : tables_) {
       statements.push_back(
@@ -127,9 +144,9 @@ class RelationLocker {
         const std::string users,
         describe_postgres_sessions(database_, "select pid " + others_locks_ + only_lasting, {}));
     return fail(ErrorCode::locked, "lock",
-                fmt::format("a change of {} waits for the transaction of {}, and all tables fall "
-                            "behind until then",
+                fmt::format("a change of {} {} {}; the tables fall behind meanwhile",
                             fmt::join(tables_.empty() ? views_ : tables_, ", "),
+                            lasting_.empty() ? "gave way to" : "waits for the transaction of",
                             users.empty() ? "another client" : users),
                 "PostgreSQL");
   }

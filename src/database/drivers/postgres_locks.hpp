@@ -4,8 +4,8 @@
 //
 // 1. takes the lock that excludes only a vacuum and other changes, which ends an autovacuum;
 // 2. watches the transactions that use the relations, without joining their queue;
-// 3. once those have all ended, asks for the views and then for the tables, as a reader does, and
-//    gives up before the server would look for a deadlock.
+// 3. once those have all ended, asks for the lock, and gives up before the server would look for a
+//    deadlock. Several locks are taken as a reader takes them: the views, and then the tables.
 //
 // A dump thus causes no attempt at all. The caller's next connection tries again.
 #pragma once

@@ -121,8 +121,12 @@ class DatabaseLayout {
 
   // Only reads. The plan's need stays `new_columns` until mark_filled().
   Result<TablePlan> plan(Database& database, const Table& table) const;
-  // Runs the steps of the plan, except those that add indexes.
-  Result<void> apply(Database& database, const Table& table, const TablePlan& plan) const;
+  // These three run the steps of the plan, in this order. A commit may follow each, because the
+  // next plan has what is left. Only the first locks no reader out. The last may return a warning.
+  Result<void> begin_plan(Database& database, const Table& table, const TablePlan& plan) const;
+  static Result<void> add_columns(Database& database, const Table& table, const TablePlan& plan);
+  Result<std::string> update_view(Database& database, const Table& table,
+                                  const TablePlan& plan) const;
   Result<void> store_progress(Database& database, const Table& table,
                               const CheckProgress& check) const;
   // Also creates the view that the plan has deferred.
@@ -145,7 +149,6 @@ class DatabaseLayout {
 
  private:
   Result<TableEntry> read_entry(Database& database, const Table& table) const;
-  Result<void> update_view(Database& database, const Table& table, const TablePlan& plan) const;
   // Writes only the lines that differ.
   Result<void> store_entry(Database& database, const Table& table, const TableEntry& entry) const;
 

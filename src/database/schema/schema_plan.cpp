@@ -107,7 +107,18 @@ void plan_view(const StoredTable& stored, TablePlan& plan) {
   if (has_other_condition) {
     plan.steps.push_back({drop_view});
   }
-  const bool changes = has_other_condition || plan.has(create_table) || plan.has(add_column);
+  for (const ColumnEntry& column : plan.entry.columns) {
+    const bool is_added = std::ranges::count(plan.steps, SchemaStep{add_column, column.name}) != 0;
+    if (is_added || (column.is_unfilled && !stored.viewed.contains(column.name))) {
+      plan.view_additions.push_back(column.name);
+    }
+    if (const ColumnEntry* const earlier = stored.entry.find(column.name);
+        is_added && earlier != nullptr && !earlier->is_unfilled) {
+      plan.restored.push_back(column.name);
+    }
+  }
+  const bool changes =
+      has_other_condition || plan.has(create_table) || !plan.view_additions.empty();
   if ((changes || !stored.has_view) && !plan.defers_view) {
     plan.steps.push_back({create_view});
   }
@@ -206,6 +217,7 @@ Result<TablePlan> plan_table(const StoredTable& stored, const WantedTable& wante
     }
     column.is_indexed = had_index;
   }
+  plan_view(stored, plan);
   for (const ColumnEntry& column : filled_columns(stored)) {
     if (wanted.entry.find(column.name) == nullptr) {
       VARVE_ENSURE(column.is_unfilled);
@@ -215,7 +227,6 @@ Result<TablePlan> plan_table(const StoredTable& stored, const WantedTable& wante
       }
     }
   }
-  plan_view(stored, plan);
   if (!is_new && !wanted.entry.rules.empty() && !stored.entry.has_rules_of(wanted.entry)) {
     plan.need = TableNeed::new_columns;
     plan.entry.forget_rules();

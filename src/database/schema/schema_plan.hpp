@@ -53,7 +53,7 @@ struct SchemaStep {
     add_column,
     empty_column,  // it was left half filled, and is no longer wanted
     drop_view,     // its condition changes
-    create_view,   // or extend it by the added columns
+    create_view,   // or extend it
     add_index,     // for pages; it follows the load
   };
   Kind kind;
@@ -68,6 +68,9 @@ struct TablePlan {
   TableEntry entry = {};  // after the steps, but before the load and the indexes
   // The view is missing, and would show invalid rows until the check has marked them again.
   bool defers_view = false;
+  std::vector<std::string> view_additions = {};  // the new columns that an existing view lacks
+  // The added columns that the table has had before, until the user renamed or dropped them.
+  std::vector<std::string> restored = {};
 
   bool has(SchemaStep::Kind kind) const;
   std::vector<std::string> columns_of(SchemaStep::Kind kind) const;

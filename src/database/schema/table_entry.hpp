@@ -77,6 +77,7 @@ struct StoredTable {
   TableEntry entry = {};                  // it outlives a dropped table
   bool has_view = false;
   std::set<std::string> indexed = {};  // the columns with which an index begins
+  std::set<std::string> viewed = {};   // the columns that the view reads; only if one is unfilled
 
   bool has(std::string_view column) const;
 };

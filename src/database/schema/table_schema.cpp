@@ -50,13 +50,6 @@ Result<void> follow_replaced_columns(Database& database, const std::string& tabl
   return {};
 }
 
-Result<const SqlColumn*> column_of_step(const DatabaseLayout::Table& table,
-                                        const SchemaStep& step) {
-  const auto column = std::ranges::find(table.columns, step.column, &SqlColumn::name);
-  VARVE_ENSURE(column != table.columns.end());
-  return &*column;
-}
-
 }  // namespace
 
 Result<Database::Texts> read_entry_lines(Database& database, const std::string& prefix,
@@ -89,6 +82,10 @@ Result<StoredTable> read_stored_table(Database& database, const std::string& pre
     stored.indexed.insert(indexed.begin(), indexed.end());
     VARVE_TRY(follow_replaced_columns(database, table.name, stored));
   }
+  if (stored.has_view && std::ranges::any_of(stored.entry.columns, &ColumnEntry::is_unfilled)) {
+    VARVE_ASSIGN(const auto viewed, viewed_columns(database, table.view, table.name));
+    stored.viewed.insert(viewed.begin(), viewed.end());
+  }
   return stored;
 }
 
@@ -119,34 +116,33 @@ Result<TablePlan> DatabaseLayout::plan(Database& database, const Table& table) c
   return plan_table(stored, {table.name, table.view, table.entry, table.offered});
 }
 
-Result<void> DatabaseLayout::apply(Database& database, const Table& table,
-                                   const TablePlan& plan) const {
+Result<void> DatabaseLayout::begin_plan(Database& database, const Table& table,
+                                        const TablePlan& plan) const {
   const std::string name = base::in_quotes(table.name);
-  for (const SchemaStep& step : plan.steps) {
-    switch (step.kind) {
-      case SchemaStep::Kind::create_table:
-        VARVE_TRY(database.run(fmt::format("create table {} ({})", name,
-                                           column_definitions(database, table.columns))));
-        break;
-      case SchemaStep::Kind::add_column: {
-        VARVE_ASSIGN(const SqlColumn* const column, column_of_step(table, step));
-        VARVE_TRY(database.run(fmt::format("alter table {} add column {}", name,
-                                           column_definitions(database, {column, 1}))));
-        break;
-      }
-      case SchemaStep::Kind::empty_column:
-        VARVE_TRY(database.run(fmt::format("update {0} set {1} = null where {1} is not null", name,
-                                           base::in_quotes(step.column))));
-        break;
-      case SchemaStep::Kind::create_view:
-        VARVE_TRY(update_view(database, table, plan));
-        break;
-      case SchemaStep::Kind::drop_view:  // the next step keeps what it can of the view
-      case SchemaStep::Kind::add_index:
-        break;
-    }
+  if (plan.has(SchemaStep::Kind::create_table)) {
+    VARVE_TRY(database.run(
+        fmt::format("create table {} ({})", name, column_definitions(database, table.columns))));
   }
-  return store_entry(database, table, plan.entry);
+  for (const std::string& column : plan.columns_of(SchemaStep::Kind::empty_column)) {
+    VARVE_TRY(database.run(fmt::format("update {0} set {1} = null where {1} is not null", name,
+                                       base::in_quotes(column))));
+  }
+  TableEntry entry = plan.entry;
+  if (plan.has(SchemaStep::Kind::drop_view)) {
+    entry.hides = !entry.hides;  // as the view still does
+  }
+  return store_entry(database, table, entry);
+}
+
+Result<void> DatabaseLayout::add_columns(Database& database, const Table& table,
+                                         const TablePlan& plan) {
+  for (const std::string& name : plan.columns_of(SchemaStep::Kind::add_column)) {
+    const auto column = std::ranges::find(table.columns, name, &SqlColumn::name);
+    VARVE_ENSURE(column != table.columns.end());
+    VARVE_TRY(database.run(fmt::format("alter table {} add column {}", base::in_quotes(table.name),
+                                       column_definitions(database, {&*column, 1}))));
+  }
+  return {};
 }
 
 Result<void> DatabaseLayout::store_progress(Database& database, const Table& table,
@@ -227,11 +223,12 @@ Result<void> DatabaseLayout::store_lexicons(Database& database) const {
   return {};
 }
 
-Result<void> DatabaseLayout::update_view(Database& database, const Table& table,
-                                         const TablePlan& plan) const {
-  return change_view(database, {table.view, table.name, view_query(table, table.validation.column),
-                                plan.columns_of(SchemaStep::Kind::add_column),
-                                plan.has(SchemaStep::Kind::drop_view)});
+Result<std::string> DatabaseLayout::update_view(Database& database, const Table& table,
+                                                const TablePlan& plan) const {
+  VARVE_TRY(store_entry(database, table, plan.entry));
+  return change_view(database,
+                     {table.view, table.name, view_query(table, table.validation.column),
+                      plan.view_additions, plan.restored, plan.has(SchemaStep::Kind::drop_view)});
 }
 
 std::string DatabaseLayout::view_query(const Table& table, const std::string& reasons) const {

@@ -2,9 +2,12 @@
 #include "database/schema/views.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <set>
+#include <utility>
 
 #include "base/ensure.hpp"
 #include "base/in_quotes.hpp"
@@ -31,35 +34,27 @@ Result<void> change_sqlite_view(Database& database, const ViewChange& change) {
   return {};
 }
 
-// A view keeps the old name of a column that the user has renamed in its table. If an added column
-// needs that name, the view's column gets the one that it has in the table.
-Result<void> free_view_names(Database& database, const ViewChange& change,
-                             const Database::Texts& shown) {
-  VARVE_ASSIGN(
-      const auto sources,
-      database.run("select attname from pg_attribute where attrelid = quote_ident($1)::regclass "
-                   "and attnum in (select refobjsubid from pg_depend d join pg_rewrite r on "
-                   "d.classid = 'pg_rewrite'::regclass and d.objid = r.oid where d.refobjid = "
-                   "attrelid and r.ev_class = quote_ident($2)::regclass) order by attnum",
-                   {change.table, change.view}));
-  std::set<std::string> taken(shown.begin(), shown.end());
-  taken.insert(change.added_columns.begin(), change.added_columns.end());
-  for (std::size_t at = 0; at < shown.size(); ++at) {
-    if (std::ranges::count(change.added_columns, shown[at]) == 0) {
-      continue;
+// A view keeps the old name of a column that the user has renamed in its table. When the feed
+// restores its own column, the view's gets the name that it has in the table.
+Result<void> free_restored_names(Database& database, const ViewChange& change,
+                                 Database::Texts& shown) {
+  VARVE_ASSIGN(const auto sources, viewed_columns(database, change.view, change.table));
+  // Varve's views read each column once, in the order of the table.
+  for (std::size_t at = 0; at < shown.size() && sources.size() == shown.size(); ++at) {
+    if (std::ranges::count(change.restored_columns, shown[at]) != 0 &&
+        std::ranges::count(shown, sources[at]) == 0) {
+      VARVE_TRY(database.run(fmt::format("alter table {} rename column {} to {}",
+                                         base::in_quotes(change.view), base::in_quotes(shown[at]),
+                                         base::in_quotes(sources[at]))));
+      shown[at] = sources[at];
     }
-    // Varve's views have their columns in the order of the table.
-    const std::string name =
-        free_name(sources.size() == shown.size() ? sources[at] : shown[at] + "_own", taken);
-    taken.insert(name);
-    VARVE_TRY(database.run(fmt::format("alter table {} rename column {} to {}",
-                                       base::in_quotes(change.view), base::in_quotes(shown[at]),
-                                       base::in_quotes(name))));
   }
   return {};
 }
 
-Result<void> extend_postgres_view(Database& database, const ViewChange& change) {
+// `names` has the view's name for each added column. Returns the error for which it stays as it is.
+Result<std::optional<Error>> replace_postgres_view(Database& database, const ViewChange& change,
+                                                   const Database::Texts& names) {
   VARVE_ASSIGN(
       const auto stored,
       database.query("select 'with (' || nullif(array_to_string(reloptions, ', '), '') || ')', "
@@ -76,8 +71,9 @@ Result<void> extend_postgres_view(Database& database, const ViewChange& change) 
   // A definition of the user's may give the table another alias, or none.
   for (const char* const alias : {"t.", ""}) {
     std::string added;
-    for (const std::string& column : change.added_columns) {
-      added += fmt::format(", {}{}", alias, base::in_quotes(column));
+    for (std::size_t at = 0; at < names.size(); ++at) {
+      added += fmt::format(", {}{} as {}", alias, base::in_quotes(change.added_columns[at]),
+                           base::in_quotes(names[at]));
     }
     const auto replace = [&]() -> Result<void> {
       VARVE_TRY(database.run(fmt::format("create or replace view {} {} as {}{}{}",
@@ -87,30 +83,71 @@ Result<void> extend_postgres_view(Database& database, const ViewChange& change) 
     };
     VARVE_ASSIGN(refusal, try_if_allowed(database, replace));
     if (!refusal) {
-      return {};
+      break;
     }
   }
-  refusal->message = fmt::format(
-      "the view {} cannot be changed: {}; if you have redefined it, give it another name, and the "
-      "next start creates a new one",
-      change.view, refusal->message);
-  return std::unexpected(*refusal);
+  return refusal;
+}
+
+Result<std::string> extend_postgres_view(Database& database, const ViewChange& change,
+                                         Database::Texts shown) {
+  VARVE_TRY(free_restored_names(database, change, shown));
+  std::set<std::string> taken(shown.begin(), shown.end());
+  taken.insert(change.added_columns.begin(), change.added_columns.end());
+  Database::Texts names;
+  Database::Texts others;
+  for (const std::string& column : change.added_columns) {
+    names.push_back(std::ranges::count(shown, column) == 0 ? column : free_name(column, taken));
+    taken.insert(names.back());
+    if (names.back() != column) {
+      others.push_back(fmt::format("{}.{} as {}", change.table, column, names.back()));
+    }
+  }
+  VARVE_ASSIGN(const auto refusal, replace_postgres_view(database, change, names));
+  if (refusal && refusal->system_errno == EACCES) {
+    return std::unexpected(*refusal);  // a grant is all that it takes
+  }
+  if (refusal) {
+    return fmt::format(
+        "your definition of the view {} stays as it is, because the feed cannot extend it "
+        "({}); add the new column(s) yourself: {}{}",
+        change.view, refusal->message, fmt::join(change.added_columns, ", "),
+        change.has_other_condition ? "; a new view would be: " + change.query : "");
+  }
+  if (others.empty()) {
+    return "";
+  }
+  return fmt::format("the view {} already has a column of that name, so it shows {}", change.view,
+                     fmt::join(others, " and "));
 }
 
 }  // namespace
 
-Result<void> change_view(Database& database, const ViewChange& change) {
+Result<std::string> change_view(Database& database, const ViewChange& change) {
   if (!database.dialect().replaces_views) {
-    return change_sqlite_view(database, change);
+    VARVE_TRY(change_sqlite_view(database, change));
+    return "";
   }
-  VARVE_ASSIGN(const auto shown, stored_columns(database, change.view));
-  if (shown.empty()) {
-    VARVE_TRY(database.run(
-        fmt::format("create view {} as {}", base::in_quotes(change.view), change.query)));
-    return {};
+  VARVE_ASSIGN(auto shown, stored_columns(database, change.view));
+  if (!shown.empty()) {
+    return extend_postgres_view(database, change, std::move(shown));
   }
-  VARVE_TRY(free_view_names(database, change, shown));
-  return extend_postgres_view(database, change);
+  VARVE_TRY(database.run(
+      fmt::format("create view {} as {}", base::in_quotes(change.view), change.query)));
+  return "";
+}
+
+Result<Database::Texts> viewed_columns(Database& database, const std::string& view,
+                                       const std::string& table) {
+  if (!database.dialect().replaces_views) {
+    return stored_columns(database, table);
+  }
+  return database.run(
+      "select attname from pg_attribute where attrelid = to_regclass(quote_ident($1)) "
+      "and attnum in (select refobjsubid from pg_depend d join pg_rewrite r on "
+      "d.classid = 'pg_rewrite'::regclass and d.objid = r.oid where d.refobjid = "
+      "attrelid and r.ev_class = to_regclass(quote_ident($2))) order by attnum",
+      {table, view});
 }
 
 Result<Database::Texts> sqlite_view_triggers(Database& database, const std::string& view) {

@@ -19,11 +19,17 @@ struct ViewChange {
   std::string table;
   std::string query;  // of a new view: "select t.* from TABLE t where ..."
   std::vector<std::string> added_columns;
+  std::vector<std::string> restored_columns;  // see TablePlan::restored
   bool has_other_condition = false;
 };
 
-// Runs in the caller's transaction, after the table has got the columns.
-Result<void> change_view(Database& database, const ViewChange& change);
+// Runs in the caller's transaction, after the table has got the columns. Returns a warning if the
+// view could not get them all under their own names.
+Result<std::string> change_view(Database& database, const ViewChange& change);
+
+// The columns of the table that the view reads, in the table's order.
+Result<Database::Texts> viewed_columns(Database& database, const std::string& view,
+                                       const std::string& table);
 
 // The statements that have created the triggers on a view of SQLite.
 Result<Database::Texts> sqlite_view_triggers(Database& database, const std::string& view);

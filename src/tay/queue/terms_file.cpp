@@ -16,20 +16,32 @@ namespace varve::tay {
 
 namespace {
 
-// The id, and then these numbers of 8 bytes each, precede the lock.
-enum TermsField : std::uint8_t {
+constexpr std::uint8_t k_terms_type = 1;
+constexpr std::uint8_t k_terms_schema = 1;
+// The head of every payload is the id, and then these numbers.
+enum TermsHeadField : std::uint8_t {
   k_terms_inserted_at,
   k_terms_first,
   k_terms_durable,
+  k_terms_head_fields
+};
+// In a record of k_terms_type, these numbers and the lock follow.
+enum TermsBodyField : std::uint8_t {
   k_terms_expires_at,
   k_terms_expires_after,
   k_terms_flags,
-  k_terms_fields
+  k_terms_body_fields
 };
-constexpr std::size_t k_terms_head_bytes = k_id_bytes + k_terms_fields * sizeof(std::uint64_t);
-constexpr std::uint32_t k_max_terms_payload_bytes = k_terms_head_bytes + 255;
+constexpr std::size_t k_terms_head_bytes = k_id_bytes + k_terms_head_fields * sizeof(std::uint64_t);
+constexpr std::size_t k_terms_lock_offset = k_terms_body_fields * sizeof(std::uint64_t);
+// For records of any type. It bounds the bytes that a false record header makes a reader check.
+constexpr std::uint32_t k_max_terms_payload_bytes = 4096;
 constexpr std::uint64_t k_own_timeout_flag = 1;
 constexpr std::uint64_t k_expired_flag = 2;
+
+std::uint64_t terms_number(std::string_view numbers, std::size_t position) {
+  return base::u64be(base::as_bytes(numbers.substr(position * sizeof(std::uint64_t))).data());
+}
 
 // Empty if the file is missing.
 Result<std::string> read_terms_bytes(const io::Directory& root, std::string_view name) {
@@ -48,20 +60,43 @@ Result<void> replace_terms_files(io::Directory& root, ByteSpan bytes) {
 
 }  // namespace
 
-void TermsFile::encode(const Id& id, const Entry& entry, const Extent& extent, Bytes& out) {
-  const JobTerms& terms = entry.terms;
+TermsFile::Key TermsFile::terms_key(const Id& id) { return {id, k_terms_type, k_terms_schema}; }
+
+void TermsFile::encode(const Key& key, const Entry& entry, const Extent& extent, Bytes& out) {
+  const auto& [id, type, schema] = key;
   Bytes payload;
   base::ByteWriter fields(payload);
   fields.bytes(id);
-  for (const std::uint64_t number : {entry.inserted_at, extent.first, extent.durable,
-                                     terms.expires_at_ms, terms.expires_after_ms,
-                                     (terms.has_own_timeout ? k_own_timeout_flag : 0) |
-                                         (terms.has_expired ? k_expired_flag : 0)}) {
+  for (const std::uint64_t number : {entry.inserted_at, extent.first, extent.durable}) {
     fields.u64be(number);
   }
-  fields.text(terms.lock);
-  const bool is_encoded = !encode_record(1, 1, entry.sequence, payload, out);
+  if (const JobTerms& terms = entry.terms; key == terms_key(id)) {
+    fields.u64be(terms.expires_at_ms);
+    fields.u64be(terms.expires_after_ms);
+    fields.u64be(entry.unknown_flags | (terms.has_own_timeout ? k_own_timeout_flag : 0) |
+                 (terms.has_expired ? k_expired_flag : 0));
+    fields.text(terms.lock);
+  } else {
+    fields.text(entry.unknown_body);
+  }
+  const bool is_encoded = !encode_record(type, schema, entry.sequence, payload, out);
   VARVE_ASSERT(is_encoded && payload.size() <= k_max_terms_payload_bytes);
+}
+
+bool TermsFile::decode_body(const Key& key, std::string_view body, Entry& entry) {
+  if (key != terms_key(std::get<Id>(key))) {
+    entry.unknown_body = body;
+    return true;
+  }
+  if (body.size() < k_terms_lock_offset) {
+    return false;
+  }
+  const std::uint64_t flags = terms_number(body, k_terms_flags);
+  entry.terms = {std::string(body.substr(k_terms_lock_offset)),
+                 terms_number(body, k_terms_expires_at), terms_number(body, k_terms_expires_after),
+                 (flags & k_own_timeout_flag) != 0, (flags & k_expired_flag) != 0};
+  entry.unknown_flags = flags & ~(k_own_timeout_flag | k_expired_flag);
+  return entry.terms.lock.empty() || is_key(entry.terms.lock);
 }
 
 std::uint64_t TermsFile::take_entries(std::string_view bytes,
@@ -70,29 +105,25 @@ std::uint64_t TermsFile::take_entries(std::string_view bytes,
   for (std::size_t at = 0; at < bytes.size();) {
     const DecodedRecord record =
         decode_record(base::as_bytes(bytes.substr(at)), k_max_terms_payload_bytes);
-    const bool is_entry = record.status == RecordStatus::record &&
-                          record.payload.size() >= k_terms_head_bytes &&
-                          record.header.sequence <= k_time_max;
-    const std::string_view lock =
-        is_entry ? base::as_text(record.payload).substr(k_terms_head_bytes) : "";
-    if (!is_entry || !(lock.empty() || is_key(lock))) {
+    const std::string_view payload = base::as_text(record.payload);
+    const std::uint64_t sequence = record.header.sequence;
+    const bool has_head = record.status == RecordStatus::record &&
+                          payload.size() >= k_terms_head_bytes && sequence <= k_time_max;
+    const Key key(has_head ? load_id(record.payload.data()) : Id{}, record.header.type,
+                  record.header.schema);
+    Entry read{sequence};
+    if (!has_head || !decode_body(key, payload.substr(k_terms_head_bytes), read)) {
       at = bytes.find(k_record_magic, at + 1);
       continue;
     }
-    const auto field = [&](TermsField which) {
-      return base::u64be(&record.payload[k_id_bytes + which * sizeof(std::uint64_t)]);
-    };
-    const std::uint64_t sequence = record.header.sequence;
-    if (Entry& entry = entries_[load_id(record.payload.data())]; sequence > entry.sequence) {
-      entry = {sequence,
-               field(k_terms_inserted_at),
-               {std::string(lock), field(k_terms_expires_at), field(k_terms_expires_after),
-                (field(k_terms_flags) & k_own_timeout_flag) != 0,
-                (field(k_terms_flags) & k_expired_flag) != 0}};
+    const std::string_view head = payload.substr(k_id_bytes);
+    read.inserted_at = terms_number(head, k_terms_inserted_at);
+    if (Entry& entry = entries_[key]; sequence > entry.sequence) {
+      entry = std::move(read);
     }
     if (sequence > last_sequence_) {
       last_sequence_ = sequence;
-      extent_ = {field(k_terms_first), field(k_terms_durable)};
+      extent_ = {terms_number(head, k_terms_first), terms_number(head, k_terms_durable)};
     }
     sequences.push_back(sequence);
     at += record.header.frame_bytes();
@@ -148,7 +179,7 @@ Result<void> TermsFile::check() const {
 }
 
 const JobTerms* TermsFile::find(const Id& id, std::uint64_t inserted_at) const {
-  const auto found = entries_.find(id);
+  const auto found = entries_.find(terms_key(id));
   return found != entries_.end() && found->second.inserted_at == inserted_at ? &found->second.terms
                                                                              : nullptr;
 }
@@ -156,8 +187,9 @@ const JobTerms* TermsFile::find(const Id& id, std::uint64_t inserted_at) const {
 Bytes TermsFile::encode_all(const Extent& extent) const {
   Bytes out;
   std::uint64_t sequence = extent.first;
-  for (const auto& [id, entry] : entries_) {
-    encode(id, {sequence++, entry.inserted_at, entry.terms}, extent, out);
+  for (auto [key, entry] : entries_) {
+    entry.sequence = sequence++;
+    encode(key, entry, extent, out);
   }
   return out;
 }
@@ -171,7 +203,7 @@ Result<void> TermsFile::renew() {
   VARVE_TRY(sync());
   if (entries_.empty()) {
     // The files begin with a durable entry, so a torn first append cannot leave them without any.
-    entries_[Id{}].inserted_at = k_of_schedule;
+    entries_[terms_key({})].inserted_at = k_of_schedule;
   }
   const Extent extent{last_sequence_ + 1, last_sequence_ + entries_.size()};
   const Bytes bytes = encode_all(extent);
@@ -192,7 +224,7 @@ Result<void> TermsFile::copy_to(io::Directory& root) const {
 Result<void> TermsFile::shrink(const JobTable& jobs) {
   VARVE_TRY(load());
   const std::size_t dropped = std::erase_if(entries_, [&jobs](const auto& one) {
-    const Job* const job = jobs.find(one.first);
+    const Job* const job = jobs.find(std::get<Id>(one.first));
     return one.second.inserted_at != k_of_schedule &&
            (job == nullptr || job->inserted_at != one.second.inserted_at);
   });
@@ -217,15 +249,19 @@ Result<void> TermsFile::put(const Id& id, std::uint64_t inserted_at, const JobTe
     return opened;
   }
   Entry entry{last_sequence_ + 1, inserted_at, terms};
+  if (const auto old = entries_.find(terms_key(id));
+      old != entries_.end() && old->second.inserted_at == inserted_at) {
+    entry.unknown_flags = old->second.unknown_flags;
+  }
   Bytes frame;
-  encode(id, entry, extent_, frame);
+  encode(terms_key(id), entry, extent_, frame);
   // After a failure, the next entry overwrites this one.
   VARVE_TRY(file_->write_at(frame, size_));
   VARVE_TRY(copy_->write_at(frame, size_));
   size_ += frame.size();
   ++last_sequence_;
   is_synced_ = false;
-  entries_.insert_or_assign(id, std::move(entry));
+  entries_.insert_or_assign(terms_key(id), std::move(entry));
   return {};
 }
 

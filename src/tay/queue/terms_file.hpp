@@ -9,11 +9,13 @@
 // 3. Each entry names the sequences that were durable when it was written. One that both files lack
 //    is therefore damage, and any other gap is an unfinished write.
 // 4. A writer replaces both files if they differ, and after a compaction.
+// 5. Flags and types of records that this release does not know are kept as long as their job.
 #pragma once
 
 #include <map>
 #include <memory>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "tay/payload/job_options.hpp"
@@ -54,17 +56,24 @@ class TermsFile {
   Result<void> copy_to(io::Directory& root) const;
 
  private:
+  // A job's id, and the type and schema of a record.
+  using Key = std::tuple<Id, std::uint8_t, std::uint8_t>;
   struct Entry {
     std::uint64_t sequence = 0;
     std::uint64_t inserted_at = 0;
-    JobTerms terms;
+    JobTerms terms = {};
+    std::uint64_t unknown_flags = 0;
+    std::string unknown_body = {};  // of an unknown type or schema: the payload after its head
   };
   // The sequences from `first` to `durable` must exist.
   struct Extent {
     std::uint64_t first = 1;
     std::uint64_t durable = 0;
   };
-  static void encode(const Id& id, const Entry& entry, const Extent& extent, Bytes& out);
+  static Key terms_key(const Id& id);
+  static void encode(const Key& key, const Entry& entry, const Extent& extent, Bytes& out);
+  // `body` is the payload after its head. False if it is not valid.
+  static bool decode_body(const Key& key, std::string_view body, Entry& entry);
   // Adds the sequences of the file's intact entries, and returns their size.
   std::uint64_t take_entries(std::string_view bytes, std::vector<std::uint64_t>& sequences);
   bool covers_extent(std::vector<std::uint64_t>& sequences) const;
@@ -72,7 +81,7 @@ class TermsFile {
   Result<void> open_files();
 
   io::Directory* root_;
-  std::map<Id, Entry> entries_;
+  std::map<Key, Entry> entries_;
   Extent extent_;
   std::uint64_t last_sequence_ = 0;
   std::uint64_t size_ = 0;

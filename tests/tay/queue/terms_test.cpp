@@ -132,6 +132,44 @@ TEST_F(TermsTest, ACompactionKeepsOnlyTheTermsOfTheJobsThatItKeeps) {
   EXPECT_EQ(locked_jobs(), 1U);
 }
 
+TEST_F(TermsTest, UnknownFlagsAndRecordsLastAsLongAsTheirJob) {
+  constexpr std::size_t k_head_bytes = 40;
+  constexpr std::size_t k_first_flags_byte = 56;
+  constexpr std::uint8_t k_new_type = 2;
+  const Id id = engine().job(add({"k", engine().now_ms() + 1000})).id;
+  commit();
+  server.reset();
+  // The job's own record is the last. A later release adds a flag to it, and a record of its own.
+  Bytes bytes = files.get(path_of(k_terms_name)).value();
+  const std::size_t last = base::as_text(bytes).rfind(k_record_magic);
+  const DecodedRecord own = decode_record(ByteSpan(bytes).subspan(last));
+  Bytes payload(own.payload.begin(), own.payload.end());
+  payload[k_first_flags_byte] = std::byte{0x80};
+  ASSERT_FALSE(encode_record(1, 1, own.header.sequence + 1, payload, bytes));
+  const std::string body(1000, 'p');
+  payload.resize(k_head_bytes);
+  base::ByteWriter(payload).text(body);
+  ASSERT_FALSE(encode_record(k_new_type, 1, own.header.sequence + 2, payload, bytes));
+  const auto root = files.open_directory(k_root).value();
+  root->open_file(k_terms_name, io::OpenMode::read_write).value()->write_at(bytes, 0).value();
+
+  restart();  // which writes both files again, because they differ
+  environment.advance_ns(k_minute_ns);
+  ASSERT_TRUE(engine().forfeit_expired());  // which writes the job's record again
+  commit();
+  EXPECT_EQ(locked_jobs(), 1U);
+  bytes = files.get(path_of(k_terms_copy_name)).value();
+  EXPECT_TRUE(base::as_text(bytes).contains(body));
+  const DecodedRecord latest =
+      decode_record(ByteSpan(bytes).subspan(base::as_text(bytes).rfind(k_record_magic)));
+  EXPECT_EQ(load_id(latest.payload.data()), id);
+  EXPECT_EQ(base::u64be(&latest.payload[k_first_flags_byte]), (std::uint64_t{1} << 63) | 2U);
+
+  environment.advance_ns(2 * k_minute_ns);
+  ASSERT_TRUE(compact_jobs(engine(), {std::chrono::minutes(1)}));
+  EXPECT_FALSE(base::as_text(files.get(path_of(k_terms_name)).value()).contains(body));
+}
+
 TEST_F(TermsTest, AJobStaysExpiredIfOnlyAPartOfItsRecordsIsStored) {
   const auto job = add({.expires_after_ms = 1000});
   commit();

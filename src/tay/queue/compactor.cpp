@@ -189,7 +189,7 @@ Result<void> Compactor::select() {
     const auto index = static_cast<Index>(i);
     const Job& job = engine.job(index);
     if (has_expired(job, report_.manifest) && !frozen_.changed.contains(index)) {
-      frozen_.expired.push_back(index);
+      frozen_.past_retention.push_back(index);
       return;
     }
     kept.emplace_back(base::u32be(job.id.data()), index);
@@ -339,7 +339,7 @@ Result<void> Compactor::switch_epoch(JobEngine& engine) {
   const auto inserted = static_cast<std::size_t>(
       std::ranges::count(tail_values_, false, &EpochBuilder::Value::is_result));
   report_.totals.jobs = definitions_.places.size() + inserted;
-  VARVE_ENSURE(report_.totals.jobs + frozen_.expired.size() == engine.jobs().size());
+  VARVE_ENSURE(report_.totals.jobs + frozen_.past_retention.size() == engine.jobs().size());
   VARVE_ENSURE(results_.places.size() == results_.jobs.size());
   VARVE_ENSURE(tail_.schedules.size() == engine.epoch().schedules().size());
   // With a frontier of 0 the engine would take the store for a new one and ignore its retention.
@@ -391,8 +391,8 @@ Result<void> Compactor::update_jobs() {
   }));
   // From the highest index down, so that no expired job changes its index.
   VARVE_TRY(in_parts(report_.totals.expired_jobs, [this](JobEngine& engine, std::size_t) {
-    engine.remove(frozen_.expired.back());
-    frozen_.expired.pop_back();
+    engine.remove(frozen_.past_retention.back());
+    frozen_.past_retention.pop_back();
   }));
   return locked([this](JobEngine& engine) {
     engine.values_.forget_before(first_number_);

@@ -1,20 +1,24 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The last error of each job. The format has no place for it, so it is kept in a file in the
-// store's root, where the original engine ignores regular files. Each entry is framed like a log
-// record:
+// The errors of jobs, and the server's notes. The format has no place for them, so they are kept in
+// a file in the store's root, where the original engine ignores regular files. Each entry is framed
+// like a log record. That of a job's last error is:
 //
 //   job id (16) | inserted_at (8) | at (8) | attempt (4) | message size (4) | message | traceback
 //
-// The last entry of a job counts; `inserted_at` distinguishes jobs that use the same id. No job
-// depends on the file, so appends are not synced, and bytes that are not an entry are skipped.
+// The last entry of a job counts; `inserted_at` distinguishes jobs that use the same id. Bytes that
+// are not an entry are skipped.
 //
 // Each of a job's recent attempts has an entry too, whose type is its place in a ring:
 //
 //   job id (16) | inserted_at, started_at, ended_at (8 each) | attempt, is_by_server, worker size,
 //   message size (4 each) | worker | message | traceback
 //
-// Records of other types are notes: a key (16) and some times (8 each) that the format cannot
-// store.
+// Records of other types are notes: a key (16) and some numbers (8 each) that the format cannot
+// store, such as the owners of runs and the state of schedules; see NoteType.
+//
+// An append outlasts the process, but not a power failure. Only a longer lease and an operator's
+// cancellation of a withdrawn schedule call sync(). Every reader of another note therefore needs a
+// safe answer for its absence.
 #pragma once
 
 #include <array>

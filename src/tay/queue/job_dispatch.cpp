@@ -100,7 +100,7 @@ std::optional<JobEngine::Index> JobProtocol::first_admitted(const JobPeer& peer)
   for (;;) {
     auto index = engine_.first_ready_for(peer.demand);
     if (const auto deferred = quarantine_.take(peer.process, wanted)) {
-      engine_.set_held(*deferred, false);
+      engine_.set_in_use(*deferred, false);
       index = engine_.jobs().index_of(*deferred);
     }
     if (!index) {
@@ -112,7 +112,7 @@ std::optional<JobEngine::Index> JobProtocol::first_admitted(const JobPeer& peer)
       return index;
     }
     quarantine_.defer(id, level);
-    engine_.set_held(id, true);
+    engine_.set_in_use(id, true);
   }
 }
 
@@ -125,7 +125,7 @@ std::optional<JobEngine::Index> JobProtocol::next_job(JobPeer& peer) {
     if (const auto index = available(peer, *peer.alone)) {
       return index;
     }
-    engine_.set_held(*std::exchange(peer.alone, std::nullopt), false);
+    engine_.set_in_use(*std::exchange(peer.alone, std::nullopt), false);
   }
   for (auto at = peer.runs.begin(); peer.silent_runs != 0 && at != peer.runs.end(); ++at) {
     if (const JobPeer::Run& run = at->second;
@@ -138,7 +138,7 @@ std::optional<JobEngine::Index> JobProtocol::next_job(JobPeer& peer) {
   if (index && suspects_.contains(engine_.job(*index).id)) {
     // This worker finishes its other runs first, while the other workers continue.
     peer.alone = engine_.job(*index).id;
-    engine_.set_held(*peer.alone, true);
+    engine_.set_in_use(*peer.alone, true);
     return is_idle ? index : std::nullopt;
   }
   return index;
@@ -241,7 +241,7 @@ Result<void> JobProtocol::start_run(JobPeer& peer, JobEngine::Index index) {
   }
   if (send_run(peer, id, run, job)) {
     peer.runs.insert_or_assign(id, run);
-    engine_.set_held(job.id, true);
+    engine_.set_in_use(job.id, true);
     note_run(peer, copy.job);
     if (!peer.process.empty()) {
       quarantine_.begin(peer.process, job.id, run.lost_workers);
@@ -303,7 +303,7 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
     watch_runs(*peer);
   }
   for (const JobId& id : quarantine_.take_all_if_idle()) {
-    engine_.set_held(id, false);
+    engine_.set_in_use(id, false);
   }
   const std::uint64_t begun_ms = engine_.elapsed_ms();
   // The peers take turns, one job each, until none of them takes one.
@@ -319,7 +319,7 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
       next_peer_ += std::exchange(passed, 0);
     }
   }
-  if (const std::uint64_t expired = engine_.take_expired_count(); expired != 0) {
+  if (const std::uint64_t expired = engine_.take_missed_starts(); expired != 0) {
     notes_.push_back(model::count_of(expired, "job") + " expired without having started");
   }
   std::optional<std::uint64_t> idle =

@@ -73,7 +73,7 @@ Result<void> JobEngine::before_change(Index index) {
   if (frozen_ == nullptr) {
     return {};
   }
-  if (std::ranges::binary_search(frozen_->expired, index)) {
+  if (std::ranges::binary_search(frozen_->past_retention, index)) {
     return bad_call(reasons::k_unknown_job,
                     "the job " + base::to_hex(job(index).id) + " has expired");
   }
@@ -89,7 +89,7 @@ void JobEngine::after_change(const Job& job) {
   if (const auto gate = gates_.find(jobs_.text(job.queue)); gate != gates_.end()) {
     if (job.state == JobState::executing && !giving_up_) {
       gate->second.start(job.id, elapsed_ms());
-    } else if (!held_.contains(job.id)) {
+    } else if (!in_use_.contains(job.id)) {
       gate->second.end(job.id, elapsed_ms());
     }
   }
@@ -362,8 +362,8 @@ std::optional<std::uint64_t> JobEngine::idle_ms() {
   if (const auto first = first_waiting()) {
     idle = until(first->first, now_ms());
   }
-  if (!expiring_.empty()) {
-    idle = sooner(idle, until(expiring_.begin()->first, now_ms()));
+  if (!start_deadlines_.empty()) {
+    idle = sooner(idle, until(start_deadlines_.begin()->first, now_ms()));
   }
   if (!inherited_locks_.empty()) {
     idle = sooner(idle, until(inherited_locks_end_ms_, elapsed_ms()));

@@ -141,7 +141,7 @@ class JobEngine {
   Result<void> forfeit(Index index);
   Result<void> forfeit_expired(std::uint64_t max_jobs = k_no_limit);
   // How many have been discarded since the last call.
-  std::uint64_t take_expired_count() { return std::exchange(expired_jobs_, 0); }
+  std::uint64_t take_missed_starts() { return std::exchange(missed_starts_, 0); }
 
   // Reads the policies, the holds, the terms and the notes. Until then no queue has a policy.
   Result<void> load_policies();
@@ -160,11 +160,11 @@ class JobEngine {
   // A job that has not ended, and has the key of this keyed_job_id().
   std::optional<Index> live_job_with_key(const Id& id) const;
 
-  // A held job is not offered as ready, whatever its state. This is not stored.
-  void set_held(const Id& id, bool held);
-  const std::set<Id>& held() const { return held_; }
+  // A job that is in use is not offered as ready, whatever its state. This is not stored.
+  void set_in_use(const Id& id, bool is_in_use);
+  const std::set<Id>& in_use() const { return in_use_; }
   // Reads the definition before a change, so that copy() cannot fail after it. A job whose
-  // definition is damaged is held, so that it does not block its queue.
+  // definition is damaged stays in use, so that it does not block its queue.
   Result<ByteSpan> load(Index job);
   Result<void> start(Index job);
   // Replaces the deadline of an executing job's run; k_nil for none.
@@ -282,7 +282,7 @@ class JobEngine {
   struct Frozen {
     std::size_t jobs = 0;                // their number then
     std::map<Index, Job> changed;        // as they were before their first change
-    std::vector<Index> expired;          // ascending; these must not change any more
+    std::vector<Index> past_retention;   // ascending; these must not change any more
     std::uint64_t first_end_ms = k_nil;  // among the others
   };
 
@@ -339,12 +339,12 @@ class JobEngine {
   mutable Id cached_id_{};
   mutable Bytes cached_definition_;
   ErrorLog errors_;
-  std::set<Id> held_;
-  Holds holds_;
+  std::set<Id> in_use_;
+  Holds holds_;  // by a salvage
   std::unique_ptr<TermsFile> terms_;  // the writer syncs it, so its address must not change
   LockTable locks_;
-  std::set<std::pair<std::uint64_t, Index>> expiring_;  // the listed jobs, by their expiry
-  std::uint64_t expired_jobs_ = 0;
+  std::set<std::pair<std::uint64_t, Index>> start_deadlines_;  // the listed jobs, by their expiry
+  std::uint64_t missed_starts_ = 0;
   std::set<Id> long_lists_;            // the jobs whose arguments has_long_collection()
   std::optional<ReadyIndex> waiting_;  // always set; the other two are built when needed
   std::optional<ReadyIndex> by_queue_;

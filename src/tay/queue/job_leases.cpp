@@ -127,7 +127,7 @@ JobPeer::Run& JobProtocol::adopt(JobPeer& peer, std::string_view id, JobEngine::
   run.reservation = id;
   run.sent_at_ms = engine_.elapsed_ms();
   run.timeout_ms = k_nil;  // until `started`
-  engine_.set_held(job.id, true);
+  engine_.set_in_use(job.id, true);
   note_run(peer, job);
   const auto inherited = engine_.inherited_runs().find(job.id);
   if (inherited == engine_.inherited_runs().end()) {
@@ -155,7 +155,7 @@ Result<Json> JobProtocol::claim_run(Request& request) {
     return std::move(Json::object().set("kept", true));
   }
   const auto index = engine_.jobs().index_of(*job_id);
-  bool kept = index && !engine_.held().contains(*job_id);
+  bool kept = index && !engine_.in_use().contains(*job_id);
   if (kept && engine_.job(*index).state == JobState::executing) {
     kept = engine_.inherited_runs().contains(*job_id) &&
            engine_.job(*index).attempted_at == attempted_at;

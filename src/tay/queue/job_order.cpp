@@ -8,7 +8,7 @@
 namespace varve::tay {
 
 bool JobEngine::is_listed(const Job& job) const {
-  return job.state != JobState::available || (!held_.contains(job.id) && !is_on_hold(holds_, job));
+  return job.state != JobState::available || (!in_use_.contains(job.id) && !is_on_hold(holds_, job));
 }
 
 ReadyIndex JobEngine::make_index(ReadyIndex::Kind kind, std::optional<bool> long_lists) const {
@@ -56,7 +56,7 @@ void JobEngine::list(Index index) {
   }
   const JobTerms* const terms = one.state == JobState::available ? terms_->find(one) : nullptr;
   if (terms != nullptr && may_expire(one, *terms)) {
-    expiring_.emplace(terms->expires_at_ms, index);
+    start_deadlines_.emplace(terms->expires_at_ms, index);
   }
   if (terms != nullptr && !terms->lock.empty()) {
     change_lock(terms->lock, [&] { locks_.add(terms->lock, {one, index, has_long_list(one)}); });
@@ -72,7 +72,7 @@ void JobEngine::unlist(Index index) {
   const Job& one = job(index);
   const JobTerms* const terms = one.state == JobState::available ? terms_->find(one) : nullptr;
   if (terms != nullptr) {
-    expiring_.erase({terms->expires_at_ms, index});
+    start_deadlines_.erase({terms->expires_at_ms, index});
   }
   if (terms != nullptr && !terms->lock.empty()) {
     change_lock(terms->lock, [&] { locks_.remove(terms->lock, {one, index, has_long_list(one)}); });
@@ -81,11 +81,11 @@ void JobEngine::unlist(Index index) {
   }
 }
 
-void JobEngine::set_held(const Id& id, bool held) {
-  if (held) {
-    held_.insert(id);
+void JobEngine::set_in_use(const Id& id, bool is_in_use) {
+  if (is_in_use) {
+    in_use_.insert(id);
   } else {
-    held_.erase(id);
+    in_use_.erase(id);
     if (const Job* const one = jobs_.find(id);
         one == nullptr || one->state != JobState::executing) {
       const std::uint64_t now = elapsed_ms();

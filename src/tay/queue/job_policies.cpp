@@ -105,7 +105,7 @@ void JobEngine::apply_policies(const QueuePolicies& policies) {
     const auto gate = one.attempted_at != k_nil ? gates_.find(jobs_.text(one.queue)) : gates_.end();
     if (gate != gates_.end() && policies.contains(gate->first)) {
       gate->second.start(one.id, elapsed, now - std::min(now, one.attempted_at));
-      if (one.state != JobState::executing && !held_.contains(one.id)) {
+      if (one.state != JobState::executing && !in_use_.contains(one.id)) {
         gate->second.end(one.id, elapsed);
       }
     }

@@ -3,7 +3,7 @@
 // collect in each peer's output. The caller commits the engine's log before it sends any output, so
 // a reply or a job never leaves the process before it is durable. One thread at a time.
 //
-// A run lasts until its worker is known to have ended it. Until then its job is held, so it starts
+// A run lasts until its worker is known to have ended it. Until then its job is in use, and starts
 // nowhere else, even if the log has long recorded a timeout.
 //
 //   state     takes a slot  event                        next state  the job

@@ -70,7 +70,7 @@ Result<ByteSpan> JobEngine::definition(Index index) const {
 Result<ByteSpan> JobEngine::load(Index index) {
   auto stored = definition(index);
   if (!stored && stored.error().code == ErrorCode::damaged) {
-    set_held(job(index).id, true);
+    set_in_use(job(index).id, true);
   }
   return stored;
 }

@@ -170,7 +170,7 @@ void JobProtocol::release(JobPeer& peer, JobPeer::Run& run) {
   note_cancellation(run.job);  // the run may end before watch_runs() has seen that
   set_state(peer, run, RunState::current);
   quarantine_.end(peer.process, run.job);
-  engine_.set_held(run.job, false);
+  engine_.set_in_use(run.job, false);
   engine_.errors().forget(NoteType::run_owner, run.job);
   progress_.erase(run.job);
   runs_.erase(run.job);
@@ -309,7 +309,7 @@ void JobProtocol::give_back(JobPeer& peer, bool lost) {
     release(peer, run);
   }
   if (const auto waiting = std::exchange(peer.alone, std::nullopt)) {
-    engine_.set_held(*waiting, false);
+    engine_.set_in_use(*waiting, false);
   }
   declarations_.remove(std::exchange(peer.schedules, {}), engine_.elapsed_ms());
   peer.capacity = 0;

@@ -89,7 +89,7 @@ struct JobStore::Impl {
   // Runs the schedules and applies the retention.
   void tend() VARVE_REQUIRES(mutex);
   // False for `pause_ms` after a compaction.
-  bool has_expired_jobs(std::uint64_t pause_ms) const VARVE_REQUIRES(mutex);
+  bool has_jobs_past_retention(std::uint64_t pause_ms) const VARVE_REQUIRES(mutex);
   bool is_retention_due() const VARVE_REQUIRES(mutex);
   bool free_disk_space() VARVE_REQUIRES(mutex);
   // Compacts on this thread, and keeps the mutex throughout.

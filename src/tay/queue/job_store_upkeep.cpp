@@ -118,7 +118,7 @@ void JobStore::Impl::compact_if_due() {
   }
 }
 
-bool JobStore::Impl::has_expired_jobs(std::uint64_t pause_ms) const {
+bool JobStore::Impl::has_jobs_past_retention(std::uint64_t pause_ms) const {
   const std::uint64_t now = engine.now_ms();
   const bool paused = compacted_at_ms <= now && now - compacted_at_ms < pause_ms;
   return expiry_ms && !paused && !compacting && engine.first_end_ms() <= now &&
@@ -129,11 +129,11 @@ bool JobStore::Impl::has_expired_jobs(std::uint64_t pause_ms) const {
 // millisecond per live job keeps a large backlog from being rewritten all the time.
 bool JobStore::Impl::is_retention_due() const {
   return !draining &&
-         has_expired_jobs(std::max(expiry_ms.value_or(0) / 2, engine.jobs().live().jobs));
+         has_jobs_past_retention(std::max(expiry_ms.value_or(0) / 2, engine.jobs().live().jobs));
 }
 
 bool JobStore::Impl::free_disk_space() {
-  return has_expired_jobs(compaction_error ? k_upkeep_interval_ms : 0) &&
+  return has_jobs_past_retention(compaction_error ? k_upkeep_interval_ms : 0) &&
          compact_at_once().has_value();
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The locks and expiries of a JobEngine's jobs.
 //
-// A job takes its lock when it starts. It keeps the lock for as long as it is executing or held,
+// A job takes its lock when it starts. It keeps the lock for as long as it is executing or in use,
 // and thus until its function is known to have ended, even after a timeout or a cancellation.
 //
 // An expiry applies until the job's first start, and not after a retry by hand, which begins a new
@@ -61,10 +61,10 @@ const Id* JobEngine::lock_holder(const Job& one) const {
   return key != nullptr ? locks_.holder_of(*key) : nullptr;
 }
 
-// A held job may start under the lock of its own earlier run; see (*) in job_protocol.hpp.
+// A job in use may start under the lock of its own earlier run; see (*) in job_protocol.hpp.
 bool JobEngine::is_locked_out(const Job& one) const {
   const Id* const holder = lock_holder(one);
-  return holder != nullptr && (*holder != one.id || !held_.contains(one.id));
+  return holder != nullptr && (*holder != one.id || !in_use_.contains(one.id));
 }
 
 void JobEngine::change_lock(const std::string& key, const std::function<void()>& change) {
@@ -85,7 +85,7 @@ void JobEngine::acquire_lock(const Job& one) {
 
 void JobEngine::release_lock_if_ended(const Id& id) {
   const std::string* const key = locks_.held_by(id);
-  if (key == nullptr || held_.contains(id) || inherited_locks_.contains(id)) {
+  if (key == nullptr || in_use_.contains(id) || inherited_locks_.contains(id)) {
     return;
   }
   if (const Job* const one = jobs_.find(id); one == nullptr || one->state != JobState::executing) {
@@ -129,7 +129,7 @@ Result<void> JobEngine::forfeit(Index index) {
   const Result<void> started = start(index);
   giving_up_ = false;
   VARVE_TRY(started);
-  ++expired_jobs_;
+  ++missed_starts_;
   std::ignore = errors_.put(one, {"the job expired before it started", "", one.attempt, now_ms()});
   time_run(one.id, 0);  // so that the run also ends if the disk refuses the next record
   VARVE_TRY(finish(index, run_name(one), Outcome::worker_failure, Failure::returned_error));
@@ -140,9 +140,9 @@ Result<void> JobEngine::forfeit(Index index) {
 }
 
 Result<void> JobEngine::forfeit_expired(std::uint64_t max_jobs) {
-  for (; max_jobs != 0 && !expiring_.empty() && has_expired(expiring_.begin()->second);
+  for (; max_jobs != 0 && !start_deadlines_.empty() && has_expired(start_deadlines_.begin()->second);
        --max_jobs) {
-    VARVE_TRY(forfeit(expiring_.begin()->second));
+    VARVE_TRY(forfeit(start_deadlines_.begin()->second));
   }
   return {};
 }

@@ -293,7 +293,7 @@ Result<bool> Scheduler::deliver(const std::string& id, Entry& entry, std::uint64
     }
   }
   std::erase_if(entry.lingering,
-                [this](const JobId& job) { return !engine_.held().contains(job); });
+                [this](const JobId& job) { return !engine_.in_use().contains(job); });
   live += entry.lingering.size();
   was_busy = was_busy || !entry.lingering.empty();
   const bool skips = definition.overlap == Overlap::skip && was_busy;

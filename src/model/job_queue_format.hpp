@@ -55,6 +55,8 @@ struct JobNotes {
   std::string lock;
   std::string lock_holder;  // only the store's owner knows it
   std::optional<std::uint64_t> expires_at;
+  std::optional<std::uint64_t> runs;     // unset if an earlier release's server has answered
+  std::uint64_t forfeited_attempts = 0;  // among the job's `attempt`; they never ran
   std::string json;
 };
 

@@ -104,7 +104,7 @@ class Leases(Served):
         self.crash(lambda: os.truncate(notes, synced))
         self.check_that_the_run_is_kept(order)
 
-    def test_a_restart_interrupts_a_local_run_at_once(self):
+    def test_a_restart_interrupts_a_run_without_a_lease_at_once(self):
         self.holder()
         local = Peer(self, 1, ["local"])
         self.add("local")
@@ -177,7 +177,11 @@ class Leases(Served):
             {"lease": 0}, {"lease": "x"}, {"lease_ms": 3_600_001}, {"store": None},
             {"mode": "client", "max_concurrency": 0})]
         replies += [Peer(self, 1).ask(kind, received=0, execution_id="x")
-                    for kind in ("renew", "resume", "claim_run", "timed_out", "end_lease")]
+                    for kind in ("hold_lease", "renew", "resume", "claim_run", "timed_out",
+                                 "end_lease")]
+        unlocked = Peer(self, hello=False)
+        unlocked.ask("hello", mode="worker", runtime_id="test", max_concurrency=1, store="any")
+        replies += [unlocked.ask("hold_lease", lease=lease) for lease in (1, 0, 2**63, "x")]
         replies.append(self.holder().ask("claim_run", execution_id="x", job_id="y", attempted_at=1))
         for reply in replies:
             self.assertEqual(reply["error"]["reason"], "invalid_lease", json.dumps(reply))

@@ -117,7 +117,7 @@ class Server(Served):
         self.varve("job", "serve", self.store, "--socket", self.socket, "--no-salvage", code=1)
         self.serve()
         self.await_log("the original is")
-        self.await_log("run `varve repair` with --backups DIR")
+        self.await_log("jobs` with --backups DIR")
         self.assertEqual([one["job_id"] for one in self.lines("state")], [job])
 
     def stop(self):

@@ -10,6 +10,7 @@
 #include "base/interrupt.hpp"
 #include "engine/backup/backup_name.hpp"
 #include "engine/files/inner_swap.hpp"
+#include "engine/files/lease_lock.hpp"
 #include "engine/files/staging_directory.hpp"
 #include "engine/files/tree_walk.hpp"
 #include "engine/replace/event_journal.hpp"
@@ -226,14 +227,24 @@ class WholeReplacement {
       return swap_contents();
     }
     VARVE_ASSIGN(const io::FileIdentity made, staging_->directory().identity_of(k_staged_name));
+    std::unique_ptr<io::Directory> directory;
     if (old_directory_ && made.type == io::FileType::directory) {
-      VARVE_ASSIGN(const auto directory, staging_->directory().open_directory(k_staged_name));
+      VARVE_ASSIGN(directory, staging_->directory().open_directory(k_staged_name));
       VARVE_TRY(io::take_after(*directory, *old_directory_));
       VARVE_TRY(directory->sync());
     }
     VARVE_TRY(confirm());
     if (occupied_) {
-      return staging_->swap_in(std::string(k_staged_name), aside_, request_.old == OldTarget::keep);
+      // Before the swap, after which a server may start at once.
+      if (directory) {
+        move_lease_lock(*old_directory_, *directory);
+      }
+      auto swapped =
+          staging_->swap_in(std::string(k_staged_name), aside_, request_.old == OldTarget::keep);
+      if (!swapped && directory) {
+        move_lease_lock(*directory, *old_directory_);
+      }
+      return swapped;
     }
     if (old_directory_) {
       VARVE_TRY(parent_->remove_directory(split_.name));  // fails unless it is still empty

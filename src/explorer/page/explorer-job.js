@@ -10,6 +10,13 @@ export const failures = [null, "returned an error", "raised an exception", "thre
 
 export const hasFailed = (one) => one.state === "retryable" || one.state === "discarded";
 export const errorOf = (one) => one.last_error?.message || failures[one.diagnostic];
+// The log shows the attempts that a job has forfeited, by giving up or expiring, as if they had run.
+const realAttempt = (one) => one.attempt - (one.forfeited_attempts ?? 0);
+export const attemptText = (one) => `${realAttempt(one)} of ${one.max_attempts}`;
+function startOf(one) {
+  if (!one.forfeited_attempts) return one.attempted_at;
+  return realAttempt(one) === 0 ? null : one.attempts?.at(-1).started_at ?? one.attempted_at;
+}
 export const incomplete = (told) => (told.problem ? notice(el("b", {}, "Some data could not be read. "), told.problem) : "");
 
 // What a running job last reported.
@@ -53,8 +60,9 @@ export function jobDetails(context, one, attempts) {
   const link = (name) => el("a", { href: context.address("content", { [name]: one[name] }) }, one[name]);
   const time = (ms) => clockText(ms) && [`${clockText(ms)} UTC, `, relative(ms)];
   const facts = [["id", el("code", {}, one.id)], ["task", link("task")], ["queue", link("queue")],
-    ["attempt", `${one.attempt} of ${one.max_attempts}`], ["progress", progressOf(one)], ["timeout", `${one.timeout_ms / 1000} s`],
-    ["added", time(one.inserted_at)], ["started", time(one.attempted_at)], ["ended", time(one.ended_at)],
+    ["attempt", attemptText(one)], ["runs", one.runs !== realAttempt(one) && one.runs?.toString()],
+    ["progress", progressOf(one)], ["timeout", `${one.timeout_ms / 1000} s`],
+    ["added", time(one.inserted_at)], ["started", time(startOf(one))], ["ended", time(one.ended_at)],
     ["due", time(one.eligible_at)], ["expires", time(one.expires_at ?? null)], ["lock", one.lock],
     ["lock held by", one.lock_holder && el("a", { href: context.address("job", { id: one.lock_holder }) }, one.lock_holder)],
   ].filter(([, value]) => value);
@@ -74,7 +82,7 @@ export function jobDetails(context, one, attempts) {
 }
 
 // The runs whose records are still in the log.
-async function attemptsOf(context, id) {
+async function attemptsOf(context, { id, forfeited_attempts: forfeited = 0 }) {
   const runs = [];
   for (let told = { more: true }; told.more;) {
     told = await context.api.ask("records", { "f.job": id, after: told.last_seq, limit: 500 }, { signal: context.signal });
@@ -88,6 +96,7 @@ async function attemptsOf(context, id) {
       }
     }
   }
+  runs.length = Math.max(runs.length - forfeited, 0);
   return runs.length === 0 ? el("p", { class: "soft" }, "A compaction has removed their records.")
     : grid(["attempt", "started (UTC)", "took", "outcome"], runs.reverse().map((run) =>
       [String(run.number), clockText(run.at), run.took ?? durationText(Date.now() - run.at), run.outcome ?? "running"]));
@@ -110,13 +119,13 @@ export async function job(context) {
     if (shown === JSON.stringify(one)) return;
     shown = JSON.stringify(one);
     const attempts = empty("Reading the log…");
-    const hasRun = one.attempted_at !== null || errorOf(one);
+    const hasRun = startOf(one) !== null || (one.runs ?? errorOf(one));
     panel.replaceChildren(incomplete(told),
       el("div", { class: "head" }, el("a", { href: context.address("content") }, "All jobs"),
         el("h2", { class: "wrap" }, one.task), chip(one.state), el("span", { class: "spring" }),
         el("a", { class: "button", href: context.address("records", { "f.job": id }) }, "Log records")),
       ...jobDetails(context, one, hasRun ? card("Attempts", attempts) : null));
-    if (hasRun) attempts.replaceWith(await attemptsOf(context, id).catch(problem));
+    if (hasRun) attempts.replaceWith(await attemptsOf(context, one).catch(problem));
   };
   await update();
   context.follow(update);

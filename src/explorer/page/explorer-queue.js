@@ -3,7 +3,7 @@
 import { chart } from "./explorer-chart.js";
 import { card, chip, clockText, counted, durationText, el, empty, filterForm, grid, grouped, relative, textField }
   from "./explorer-dom.js";
-import { errorOf, failures, hasFailed, incomplete, jobAsker, progressOf } from "./explorer-job.js";
+import { attemptText, errorOf, failures, hasFailed, incomplete, jobAsker, progressOf } from "./explorer-job.js";
 import { unserved, workers } from "./explorer-workers.js";
 
 const states = ["scheduled", "available", "executing", "retryable", "discarded", "completed", "cancelled"];
@@ -68,7 +68,7 @@ function jobList(context, { jobs, matches, next }) {
     el("button", { "data-key": key, disabled, onclick: () => context.go("content", { ...parameters, after }) }, label);
   return [grid(["task", "state", "queue", "attempt", "added", "arguments"], jobs.map((one) => [
     el("a", { href: context.address("job", { id: one.id }) }, one.task), chip(one.state), one.queue,
-    `${one.attempt} of ${one.max_attempts}`, relative(one.inserted_at),
+    attemptText(one), relative(one.inserted_at),
     [el("code", { class: "clamp" }, JSON.stringify(one.args).slice(0, 400)), progressOf(one),
       (hasFailed(one) || one.state === "cancelled") && el("span", { class: "failure clamp" }, errorOf(one))]]), "jobs"),
   el("div", { class: "pager" }, turn("Newest", "p", undefined, !parameters.after), turn("Older", "n", next, !next),

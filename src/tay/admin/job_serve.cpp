@@ -4,6 +4,7 @@
 
 #include "base/reasons.hpp"
 #include "io/join.hpp"
+#include "model/repair_advice.hpp"
 #include "tay/admin/job_lock_wait.hpp"
 #include "tay/admin/write_steps.hpp"
 #include "tay/commands/append.hpp"
@@ -163,18 +164,23 @@ Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
       continue;
     }
     VARVE_ASSIGN(const std::uint64_t open, jobs.drain({}));
+    if (service.rank == ServerRank::for_producer) {
+      return {};  // it has started no run, so any that it has is under a lease
+    }
     if (open == 0) {
       if (statistics && statistics->listener.overdue_runs != 0) {
         service.log(
-            "a run that timed out or was cancelled may still occupy its worker, and the next "
-            "server will not know of it or of its lock; restart the workers if it hangs");
+            "a run that timed out or was cancelled may still occupy its worker; restart the "
+            "workers if it hangs");
       }
       return {};
     }
     const auto now = std::chrono::steady_clock::now();
     const std::string runs = std::to_string(open) + (open == 1 ? " running job" : " running jobs");
     if (now >= stop_at.value_or(now + service.drain)) {
-      service.log("stopped without waiting longer for " + runs + ", which will run again");
+      service.log(
+          "stopped without waiting longer for " + runs +
+          ", which will run again unless a worker with a lease takes them to the next server");
       return {};
     }
     if (!stop_at) {
@@ -222,7 +228,8 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
         jobs.original_path());
     service.log(
         "a crash loses no acknowledged job that way; if anything else cut the file, jobs may be "
-        "missing or run again, so stop this server and run `varve repair` with --backups DIR");
+        "missing or run again, so stop this server and run `" +
+        model::repair_command(path) + "` with --backups DIR");
   }
   VARVE_TRY(service.opened());
   ListenOptions socket;

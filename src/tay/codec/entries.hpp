@@ -28,6 +28,8 @@ inline constexpr model::EntryRule k_entries[] = {
     model::side_file(".varve-errors", model::SideRole::disposable),
     model::side_file(".varve-errors.tmp", model::SideRole::disposable,
                      model::SideLifetime::removable, model::EntryKind::temporary),
+    model::side_file(".varve-leases.lock", model::SideRole::disposable,
+                     model::SideLifetime::removable),
     model::side_file(".varve-policies", model::SideRole::intent),
     model::side_file(".varve-policies.copy", model::SideRole::disposable),
     model::side_file(".varve-policies.tmp", model::SideRole::disposable,

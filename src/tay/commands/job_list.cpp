@@ -51,7 +51,12 @@ model::JobNotes listed_notes(MapFields& in) {
   if (in.has("expires_at")) {
     out.expires_at = in.time("expires_at");
   }
-  for (const char* const key : {"attempts", "lock", "lock_holder", "expires_at"}) {
+  if (in.has("runs")) {
+    out.runs = in.integer("runs");
+  }
+  out.forfeited_attempts = in.has("forfeited_attempts") ? in.integer("forfeited_attempts") : 0;
+  for (const char* const key :
+       {"attempts", "lock", "lock_holder", "expires_at", "runs", "forfeited_attempts"}) {
     if (in.has(key)) {
       out.json += fmt::format(",\"{}\":{}", key, value_json(in.value(key)));
     }
@@ -63,7 +68,7 @@ model::JobNotes stored_notes(const Job& job, const ErrorLog& errors, const Terms
   Json members = Json::object();
   add_job_notes(members, job, errors, terms);
   Bytes encoded;
-  if (members.as_object()->empty() || !encode_json(members.text(), false, encoded)) {
+  if (!encode_json(members.text(), false, encoded)) {
     return {};
   }
   MapFields in(encoded);
@@ -292,11 +297,11 @@ Result<model::FindJobFailure> job_failures(io::FileSystem& files, const std::str
     job.state = job_state_of(listed.state).value_or(JobState::completed);
     out.held = is_on_hold(holds, job);
     job.cycle = listed.cycle;
+    job.attempt = static_cast<std::uint32_t>(listed.attempt);
     job.attempted_at = listed.attempted_at.value_or(k_nil);
     out.notes = stored_notes(job, *notes, *terms);
     if (listed.state == to_text(JobState::retryable)) {
       job.eligible_at = listed.eligible_at.value_or(0);
-      job.attempt = static_cast<std::uint32_t>(listed.attempt);
       job.next_attempt = listed.next_attempt;
       const auto policy = policies.find(listed.queue);
       out.retry_at =

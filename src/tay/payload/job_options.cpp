@@ -118,9 +118,10 @@ Result<void> read_schedule_rules(MapFields& in, std::uint32_t default_attempts,
   read_word(in, "catch_up", k_catch_up_words, out.catch_up);
   read_word(in, "overlap", k_overlap_words, out.overlap);
   if (!in.good()) {
-    return fail(ErrorCode::invalid_argument, "invalid_schedule",
-                "a schedule needs `cron` as text or `every` with one positive unit; `catch_up` "
-                "may be latest or all, and `overlap` skip, queue or allow");
+    return fail(
+        ErrorCode::invalid_argument, "invalid_schedule",
+        "a schedule needs `cron` as text or `every` with one positive unit, such as "
+        "{\"seconds\": 5}; `catch_up` may be latest or all, and `overlap` skip, queue or allow");
   }
   VARVE_ASSIGN(JobRequest request, read_job_request(in, default_attempts));
   if (request.id || request.delay_ms || request.definition.scheduled_at_ms ||

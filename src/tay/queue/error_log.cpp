@@ -138,6 +138,16 @@ std::vector<std::uint64_t> ErrorLog::find_times(NoteType type, const Id& key) co
   return out;
 }
 
+std::vector<Id> ErrorLog::keys_of(NoteType type) const {
+  std::vector<Id> out;
+  for (const auto& [key, entry] : entries_) {
+    if (key.second == type) {
+      out.push_back(key.first);
+    }
+  }
+  return out;
+}
+
 std::optional<JobError> ErrorLog::find(const Id& id, std::uint64_t inserted_at) const {
   const Bytes payload = read({id, NoteType::error});
   if (payload.size() < k_error_head_bytes || base::u64be(&payload[16]) != inserted_at) {
@@ -254,14 +264,12 @@ Result<void> ErrorLog::put(const Job& job, const JobError& error) {
   return append({job.id, NoteType::error}, payload);
 }
 
-// The file is opened for each entry, because an operator may have removed it to free space.
-Result<void> ErrorLog::append(const Key& key, ByteSpan payload) {
-  VARVE_TRY(load(nullptr));
-  drop(key);
-  Bytes frame;
-  if (encode_record(std::to_underlying(key.second), 1, 1, payload, frame) ||
-      frame.size() > k_max_error_entry_bytes) {
-    return fail(ErrorCode::limit, "error_bytes", "the error's text is too long");
+Result<void> ErrorLog::open_for_append() {
+  // An operator may have removed or emptied the file to free space.
+  if (is_open_for_append_) {
+    if (const auto now = file_->identity(); now && now->links != 0 && now->size_bytes >= size_) {
+      return {};
+    }
   }
   VARVE_ASSIGN(auto file, create(k_errors_name));
   VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
@@ -270,13 +278,28 @@ Result<void> ErrorLog::append(const Key& key, ByteSpan payload) {
     VARVE_TRY(load(nullptr));
   }
   file_ = std::move(file);
-  VARVE_TRY(file_->write_at(frame, size_));
+  return {};
+}
+
+Result<void> ErrorLog::append(const Key& key, ByteSpan payload) {
+  VARVE_TRY(load(nullptr));
+  drop(key);
+  Bytes frame;
+  if (encode_record(std::to_underlying(key.second), 1, 1, payload, frame) ||
+      frame.size() > k_max_error_entry_bytes) {
+    return fail(ErrorCode::limit, "error_bytes", "the error's text is too long");
+  }
+  VARVE_TRY(open_for_append());
+  const Result<void> written = file_->write_at(frame, size_);
+  is_open_for_append_ = written.has_value();  // a failure poisons the handle
+  VARVE_TRY(written);
   index(key, size_, frame.size());
   size_ += frame.size();
   return {};
 }
 
 Result<void> ErrorLog::sync() {
+  is_open_for_append_ = false;  // as after a failed write
   VARVE_TRY(file_->data_sync());
   return root_->sync();
 }

@@ -43,8 +43,10 @@ enum class NoteType : std::uint8_t {
   postponed = 5,       // the start of the last run that asked to keep its attempt
   run_owner = 6,       // the start of the job's current run, and its RunOwner
   longest_lease = 7,   // with a key of zeros: the longest that a worker may hold, or 0
-  lock_lease = 8,      // the lease of the run that holds the job's lock; empty once that has ended
+  function_owner = 8,  // the lease and flags of a function that may outlive its run; then empty
   withdrawn = 9,       // the `cancelled_at` of a schedule that ended because no worker declared it
+  crashes = 10,    // of a job with a lock: the start of its last interrupted run, and their number
+  run_count = 11,  // the job's `inserted_at`, the start of a run, and the number of runs up to it
   first_attempt = 16,  // and the k_max_kept_attempts - 1 numbers after it
 };
 
@@ -77,6 +79,9 @@ class ErrorLog {
   Result<void> put_attempt(const Job& job, const JobAttempt& attempt);
   // Empty if there is no such note.
   std::vector<std::uint64_t> find_times(NoteType type, const Id& key) const;
+  bool contains(NoteType type, const Id& key) const { return entries_.contains({key, type}); }
+  // Costs a pass over all entries.
+  std::vector<Id> keys_of(NoteType type) const;
   Result<void> put_times(NoteType type, const Id& key, std::initializer_list<std::uint64_t> times);
   // Makes the entries durable. Only after one was put.
   Result<void> sync();
@@ -102,6 +107,7 @@ class ErrorLog {
   Bytes read(const Key& key) const;
   // By their places in the ring.
   std::map<NoteType, JobAttempt> placed_attempts(const Id& id, std::uint64_t inserted_at) const;
+  Result<void> open_for_append();
   Result<void> append(const Key& key, ByteSpan payload);
   Result<std::unique_ptr<io::File>> create(std::string_view name) const;
   Result<bool> copy_part();
@@ -109,6 +115,7 @@ class ErrorLog {
   io::Directory* root_;
   bool loaded_ = false;
   std::unique_ptr<io::File> file_;
+  bool is_open_for_append_ = false;
   std::map<Key, Entry> entries_;
   std::size_t side_ = 0;
   std::uint64_t size_ = 0;

@@ -4,6 +4,7 @@
 #include "base/cursor.hpp"
 #include "base/ensure.hpp"
 #include "io/small_file.hpp"
+#include "model/repair_advice.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/queue/policy_file.hpp"
 #include "tay/read/window.hpp"
@@ -30,8 +31,9 @@ Result<Holds> read_holds(const io::Directory& root) {
     if (record.status != RecordStatus::record || record.payload.size() % k_hold_bytes != 0 ||
         (before != 0 && record.header.sequence != before - 1)) {
       return fail(ErrorCode::damaged, "damaged_holds",
-                  "the list of held jobs cannot be read, so no job can run; `varve repair` holds "
-                  "all jobs that have not ended instead",
+                  "the list of held jobs cannot be read, so no job can run; `" +
+                      model::repair_command(io::split_path(file->path()).parent) +
+                      "` holds all jobs that have not ended instead",
                   file->path());
     }
     for (ByteSpan rest = record.payload; !rest.empty(); rest = rest.subspan(k_hold_bytes)) {

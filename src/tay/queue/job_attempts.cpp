@@ -4,7 +4,8 @@
 //
 // A job may hang while it holds Python's interpreter, or kill its process. So the main thread of a
 // worker speaks for its runs, on a connection of its own. It learns of `stops` when it asks for
-// `unclaimed`, and sends `explain` with a stack or a signal, before or after the run's end.
+// `unclaimed`, and sends `explain` with a stack or a signal, before or after the run's end. It
+// adds `timed_out` if it has killed the process, whose run a new server may not yet have timed.
 #include <algorithm>
 #include <tuple>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "base/text_coding.hpp"
 #include "tay/queue/job_protocol.hpp"
 #include "tay/queue/job_reports.hpp"
+#include "tay/queue/run_count.hpp"
 
 namespace varve::tay {
 
@@ -44,6 +46,11 @@ Json attempt_json(const JobAttempt& one) {
 
 void add_job_notes(Json& out, const Job& job, const ErrorLog& errors, const TermsFile& terms,
                    const JobAttempt* running) {
+  const RunCount count = count_runs_of(job, errors, terms);
+  out.set("runs", count.runs);
+  if (count.forfeited_attempts != 0) {
+    out.set("forfeited_attempts", count.forfeited_attempts);
+  }
   Json::Array attempts;
   for (const JobAttempt& one : errors.attempts(job.id, job.inserted_at)) {
     attempts.push_back(attempt_json(one));
@@ -61,6 +68,19 @@ void add_job_notes(Json& out, const Job& job, const ErrorLog& errors, const Term
   if (own != nullptr && may_expire(job, *own)) {
     out.set("expires_at", own->expires_at_ms);
   }
+}
+
+std::optional<JobAttempt> JobProtocol::current_attempt(const Job& job) const {
+  if (const auto run = runs_.find(job.id); run != runs_.end() && job.state == JobState::executing) {
+    return run->second.attempt;
+  }
+  const auto inherited = engine_.inherited_runs().find(job.id);
+  if (inherited == engine_.inherited_runs().end() || inherited->second.process_id == 0) {
+    return std::nullopt;
+  }
+  // The host is not stored.
+  return JobAttempt{job.attempt, job.attempted_at, k_nil,
+                    "?:" + std::to_string(inherited->second.process_id)};
 }
 
 void JobProtocol::note_run(const JobPeer& peer, const Job& job) {
@@ -164,6 +184,10 @@ Result<Json> JobProtocol::explain(Request& request) {
     return bad_call("invalid_execution",
                     "`explain` needs `job_id`, `attempted_at`, `cause` and `stack`");
   }
+  if (is_given(in, "timed_out")) {
+    MapFields terms(in.map("timed_out"));
+    time_out_inherited(*id, started_at_ms, terms);
+  }
   if (const auto run = runs_.find(*id); !amend_failure(*id, started_at_ms, cause, stack, true) &&
                                         run != runs_.end() &&
                                         run->second.attempt.started_at_ms == started_at_ms) {
@@ -179,6 +203,9 @@ Result<JobProtocol::Stop> JobProtocol::stop_job(JobEngine::Index index) {
   const Job& job = engine_.job(index);
   const bool was_executing = job.state == JobState::executing;
   const auto run = runs_.find(job.id);
+  const auto inherited = engine_.inherited_runs().find(job.id);
+  const bool has_absent_stopper =
+      inherited != engine_.inherited_runs().end() && inherited->second.stops_jobs;
   if (job.state != JobState::cancelled) {
     VARVE_TRY(engine_.cancel(index));
   }
@@ -187,6 +214,9 @@ Result<JobProtocol::Stop> JobProtocol::stop_job(JobEngine::Index index) {
   }
   if (run != runs_.end()) {
     return run->second.can_be_stopped ? Stop::stopping : Stop::continues;
+  }
+  if (has_absent_stopper) {
+    return Stop::stopping;
   }
   return was_executing ? Stop::continues : Stop::not_running;
 }

@@ -6,6 +6,7 @@
 #include "io/disk_reserve.hpp"
 #include "model/consequences.hpp"
 #include "tay/queue/job_protocol.hpp"
+#include "tay/queue/run_count.hpp"
 
 namespace varve::tay {
 
@@ -94,7 +95,7 @@ std::uint64_t JobProtocol::lost_workers(const JobId& id) {
   return lost.empty() ? 0 : lost.front();
 }
 
-// Holds the suspects that must wait, so that the jobs after them can run.
+// Sets the suspects aside that must wait, so that the jobs after them can run.
 std::optional<JobEngine::Index> JobProtocol::first_admitted(const JobPeer& peer) {
   const auto wanted = [&](const JobId& id) { return available(peer, id).has_value(); };
   for (;;) {
@@ -212,7 +213,14 @@ Result<void> JobProtocol::start_run(JobPeer& peer, JobEngine::Index index) {
     return engine_.forfeit(index);
   }
   const bool interrupted = was_cut_off(engine_.job(index), engine_.errors());
+  // Only the workers of varve.tasks postpone runs, which leave no attempt to count.
+  const bool notes_count = !peer.process.empty() && engine_.job(index).diagnostic != 0;
+  const std::uint64_t earlier_runs =
+      notes_count ? count_runs_of(engine_.job(index), engine_.errors(), engine_.terms()).runs : 0;
   VARVE_TRY(engine_.start(index));
+  if (notes_count) {
+    note_run_count(engine_.job(index), earlier_runs + 1, engine_.errors());
+  }
   VARVE_ASSIGN(const JobCopy copy, engine_.copy(index));
   const JobInfo job = job_info(copy);
   peer.demand.last_queue = copy.job.queue;
@@ -221,9 +229,9 @@ Result<void> JobProtocol::start_run(JobPeer& peer, JobEngine::Index index) {
   run.sent_at_ms = engine_.elapsed_ms();
   run.timeout_ms = job.definition.timeout_ms;
   engine_.time_run(job.id, peer.sends_started ? k_nil : run.timeout_ms);
+  run.owner = peer.as_owner();
   run.owner.interrupted = interrupted;
   if (peer.lease) {
-    run.owner.lease = peer.lease->id;
     run.owner.number = ++peer.lease->last_run;
   }
   engine_.note_owner(index, run.owner);
@@ -274,6 +282,11 @@ void JobProtocol::count_runs(std::span<JobPeer* const> peers) {
   out.connections = peers.size();
   out.workers = out.slots = out.overdue_runs = 0;
   out.open_runs = unrecorded_.size();
+  // The death of a local worker shows a moment after its connection has closed. A temporary server
+  // must not end before it has counted that crash.
+  for (const auto& [id, peer] : absent_) {
+    out.open_runs += peer.lease->is_local() ? peer.runs.size() - peer.silent_runs : 0;
+  }
   for (const JobPeer* peer : peers) {
     out.workers += peer->capacity != 0 ? 1 : 0;
     out.slots += peer->capacity;

@@ -96,7 +96,7 @@ void JobEngine::after_change(const Job& job) {
   if (job.state == JobState::executing && !giving_up_) {
     acquire_lock(job);
   } else {
-    release_lock_if_ended(job.id);
+    release_if_ended(job.id);
   }
   first_end_ms_ = std::min(first_end_ms_, job.terminal_at);
   if (frozen_ != nullptr) {
@@ -155,8 +155,8 @@ void JobEngine::forget_deadline(const Id& id) {
   if (const auto found = deadline_of_.find(id); found != deadline_of_.end()) {
     deadlines_.erase({found->second, id});
     deadline_of_.erase(found);
-    inherited_.erase(id);
   }
+  inherited_.erase(id);
 }
 
 // An unbiased integer in [0, most].
@@ -365,21 +365,18 @@ std::optional<std::uint64_t> JobEngine::idle_ms() {
   if (!start_deadlines_.empty()) {
     idle = sooner(idle, until(start_deadlines_.begin()->first, now_ms()));
   }
-  if (!inherited_locks_.empty()) {
-    idle = sooner(idle, until(inherited_locks_end_ms_, elapsed_ms()));
+  if (has_inheritance()) {
+    idle = sooner(idle, until(check_owners_at_ms_, elapsed_ms()));
   }
   return deadlines_.empty() ? idle : sooner(idle, until(deadlines_.begin()->first, elapsed_ms()));
 }
 
 Result<void> JobEngine::expire_overdue() {
-  while (!inherited_locks_.empty() && inherited_locks_end_ms_ <= elapsed_ms()) {
-    end_inherited_locks(inherited_locks_.begin()->second);
-  }
+  VARVE_TRY(end_abandoned_runs());
   while (!deadlines_.empty() && deadlines_.begin()->first <= elapsed_ms()) {
     // An executing job never expires, so it is still in the table.
     const Index index = jobs_.index_of(deadlines_.begin()->second).value();
-    const Outcome outcome = inherited_.contains(job(index).id) ? crash_outcome_ : Outcome::timeout;
-    VARVE_TRY(finish(index, run_name(job(index)), outcome, Failure::died));
+    VARVE_TRY(finish(index, run_name(job(index)), Outcome::timeout, Failure::died));
   }
   return {};
 }
@@ -443,6 +440,10 @@ Result<void> JobEngine::finish(Index index, std::uint64_t execution, Outcome out
   }
   if (!is_legal_finish(event)) {
     return bad_call("outcome", "unknown outcome or failure");
+  }
+  if (failure == Failure::died && !giving_up_ &&
+      (outcome == Outcome::interrupted || outcome == Outcome::worker_failure)) {
+    note_crash(now);
   }
   return emit(event, now);
 }

@@ -17,6 +17,7 @@
 #include "io/disk_reserve.hpp"
 #include "tay/queue/error_log.hpp"
 #include "tay/queue/hold_file.hpp"
+#include "tay/queue/local_leases.hpp"
 #include "tay/queue/lock_table.hpp"
 #include "tay/queue/queue_gate.hpp"
 #include "tay/queue/terms_file.hpp"
@@ -71,9 +72,12 @@ struct JobDemand {
 
 // Who was given a run.
 struct RunOwner {
-  std::uint64_t lease = 0;   // 0 for a worker without one
-  std::uint64_t number = 0;  // among the runs of that lease, from 1
-  bool interrupted = false;  // the job's previous run was cut off
+  std::uint64_t lease = 0;       // 0 for a worker without one
+  std::uint64_t number = 0;      // among the runs of that lease, from 1
+  bool interrupted = false;      // the job's previous run was cut off
+  bool is_local = false;         // the lease lasts as long as its process, instead of a time
+  bool stops_jobs = false;       // the worker can end a running function
+  std::uint32_t process_id = 0;  // only shown, as the worker sees it; 0 if it is unknown
 };
 
 // The id for a job with a unique key: a mark, 9 bytes that derive from the task and the key, and
@@ -134,6 +138,8 @@ class JobEngine {
   // The job that holds this job's lock; null if it has none, or that is free.
   const Id* lock_holder(const Job& job) const;
   bool holds_lock(const Id& id) const { return locks_.held_by(id) != nullptr; }
+  // Does nothing for a job without a lock. Outside the engine, only for a job that is in use.
+  void acquire_lock(const Job& job);
   // The older jobs of the same lock that only a worker or a policy could keep from starting now.
   std::vector<Index> older_with_same_lock(Index index) const;
   bool has_expired(Index index) const;
@@ -161,8 +167,12 @@ class JobEngine {
   std::optional<Index> live_job_with_key(const Id& id) const;
 
   // A job that is in use is not offered as ready, whatever its state. This is not stored.
-  void set_in_use(const Id& id, bool is_in_use);
+  void set_in_use(const Id& id, bool is_used);
   const std::set<Id>& in_use() const { return in_use_; }
+  // Also true while a function from before this engine's start may be running.
+  bool is_in_use(const Id& id) const {
+    return in_use_.contains(id) || inherited_functions_.contains(id);
+  }
   // Reads the definition before a change, so that copy() cannot fail after it. A job whose
   // definition is damaged stays in use, so that it does not block its queue.
   Result<ByteSpan> load(Index job);
@@ -190,25 +200,35 @@ class JobEngine {
   Result<std::uint64_t> make_due_available(std::uint64_t max_jobs = k_no_limit);
   // Ends the run of every executing job (after activation, before anything else): as interrupted,
   // or with `as_failure` as an attempt whose worker died. A run that may continue under a lease is
-  // inherited instead, and ends in that way after the lease, unless time_run() claims it. Commits.
+  // inherited instead, and ends in that way with the lease, unless time_run() claims it. Commits.
   Result<void> settle(bool as_failure);
 
   // What the next engine needs to know about leases; see inherited_runs.cpp.
 
-  // Call before a lease is granted. Durable when it returns, without a commit.
+  // Replaces the kernel as the witness of local leases. Only before load_policies().
+  void set_lease_probe(LeaseProbe probe) { lease_probe_ = std::move(probe); }
+  bool is_lease_held(std::uint64_t local_lease) const {
+    return lease_probe_(local_lease, local_lease + 1);
+  }
+  // Call before a local lease is granted.
+  void expect_local_lease() { expects_local_leases_ = true; }
+  // Call before a timed lease is granted. Durable when it returns, without a commit.
   Result<void> expect_lease(std::uint64_t lease_ms);
   // Call when no worker holds one.
   void expect_no_lease();
   // Call after start().
   void note_owner(Index job, const RunOwner& owner);
+  // Call when the function of a run continues although the log has ended that run.
+  void note_function(const Id& id, const RunOwner& owner);
   // By job. The lease is 0 if the owner is unknown.
   const std::map<Id, RunOwner>& inherited_runs() const { return inherited_; }
   // Call when the worker with this lease has claimed its runs.
-  void end_inherited_locks(std::uint64_t lease);
+  void note_resumption(std::uint64_t lease);
 
   // From now on each run that start() begins has a deadline.
   void enforce_timeouts() { enforce_timeouts_ = true; }
-  // Ends every run that is past its deadline with Outcome::timeout.
+  // Ends every run that is past its deadline with Outcome::timeout, and the inherited runs whose
+  // owners are gone.
   Result<void> expire_overdue();
   // Milliseconds until next_ready() may have work for this queue or a deadline passes; 0 if that is
   // so now; nullopt if only another call can change it.
@@ -312,9 +332,12 @@ class JobEngine {
   bool is_locked_out(const Job& job) const;
   // Runs `change` on the lock table, and keeps the indexes in step with the lock's candidates.
   void change_lock(const std::string& key, const std::function<void()>& change);
-  void acquire_lock(const Job& job);
-  void release_lock_if_ended(const Id& id);
-  void inherit_lock(const Job& job);
+  // Frees the job's lock, and forgets its function, unless it is executing or in use.
+  void release_if_ended(const Id& id);
+  // Call before the end of a run is logged that a crash has interrupted.
+  void note_crash(const Job& job);
+  // Whether a crash has interrupted this waiting job, so that later jobs of its lock wait for it.
+  bool keeps_its_turn(const Job& job) const;
   std::uint64_t run_name(const Job& job) const;
   Result<void> claim_space(const RecordPlace& place, bool is_new_job);
   std::uint64_t compaction_reserve_bytes() const;
@@ -326,7 +349,12 @@ class JobEngine {
   Result<void> check_history(std::size_t payload_bytes) const;
   Result<void> check_retained(const Job& added) const;
   void forget_deadline(const Id& id);
-  void load_longest_lease();
+  void load_leases();
+  bool has_inheritance() const { return !inherited_.empty() || !inherited_functions_.empty(); }
+  // Whether the owner of an inherited run or function may still claim it.
+  bool may_return(const RunOwner& owner);
+  void end_inherited_functions(const std::function<bool(const RunOwner&)>& has_ended);
+  Result<void> end_abandoned_runs();
   // False if no worker can still have the run of this executing job.
   bool inherit(const Job& job);
 
@@ -340,12 +368,16 @@ class JobEngine {
   mutable Bytes cached_definition_;
   ErrorLog errors_;
   std::set<Id> in_use_;
-  Holds holds_;  // by a salvage
+  // What the previous engine's workers may still be running, by job.
+  std::map<Id, RunOwner> inherited_;            // the executing jobs
+  std::map<Id, RunOwner> inherited_functions_;  // which may have outlived their runs
+  Holds holds_;                                 // by a salvage
   std::unique_ptr<TermsFile> terms_;  // the writer syncs it, so its address must not change
   LockTable locks_;
   std::set<std::pair<std::uint64_t, Index>> start_deadlines_;  // the listed jobs, by their expiry
   std::uint64_t missed_starts_ = 0;
-  std::set<Id> long_lists_;            // the jobs whose arguments has_long_collection()
+  std::set<Id> long_lists_;  // the jobs whose arguments has_long_collection()
+  // The constructor builds this from the members above.
   std::optional<ReadyIndex> waiting_;  // always set; the other two are built when needed
   std::optional<ReadyIndex> by_queue_;
   std::optional<ReadyIndex> by_worker_;       // without the jobs of `long_lists_`
@@ -370,9 +402,11 @@ class JobEngine {
   // Deadlines are times of elapsed_ms().
   std::set<std::pair<std::uint64_t, Id>> deadlines_;
   std::map<Id, std::uint64_t> deadline_of_;
-  std::map<Id, RunOwner> inherited_;             // the deadline of each is the end of its lease
-  std::map<Id, std::uint64_t> inherited_locks_;  // the lease under which each holder may still run
-  std::uint64_t inherited_locks_end_ms_ = 0;
+  std::set<std::uint64_t> resumed_leases_;  // while there were inherited runs
+  std::uint64_t timed_leases_end_ms_ = 0;   // of those that the previous engine has granted
+  std::uint64_t check_owners_at_ms_ = 0;
+  LeaseProbe lease_probe_ = system_lease_probe(writer_.owner().root());
+  bool expects_local_leases_ = false;
   Outcome crash_outcome_ = Outcome::interrupted;
   std::uint64_t longest_lease_ms_ = 0;  // as stored
   std::uint64_t elapsed_ms_ = 0;

@@ -1,18 +1,24 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The leases of workers on other machines. Behind a proxy, a closed connection does not mean that
-// the worker has died, and an open one does not mean that it lives. So only the end of a lease
-// interrupts its runs. The worker stops them first; see bindings/python/varve/tasks/_lease.py.
+// Leases, under which a worker's runs outlast its connection and its server. Only the end of the
+// lease interrupts them. bindings/python/varve/tasks/_lease.py is the worker's side.
 //
-// 1. `hello` names a lease, and takes it from any earlier connection. The worker waits for the
-//    reply, so nothing that it sent on an earlier connection can arrive after the next steps.
+//   lease  for a worker        ends                       a timeout is noticed by
+//   timed  on another machine  unless it is renewed       the worker, which says `timed_out`
+//   local  on this machine     with the worker's process  the server, once the run is claimed
+//
+// Behind a proxy, a closed connection does not mean that the worker has died, and an open one does
+// not mean that it lives. Its result may also be waiting on the other side of a broken link. Such a
+// worker stops its runs before their lease ends. local_leases.hpp shows that a local one lives.
+//
+// 1. `hello` names a timed lease, or `hold_lease` a local one, and takes it from any earlier
+//    connection. The worker waits for the reply, so nothing that it sent on an earlier connection
+//    can arrive after the next steps.
 // 2. `claim_run` names each run that the worker has, and the worker repeats its reports. A new
 //    server learns of the run in this way (inherited_runs.cpp).
 // 3. `resume` has the number of the last run that the worker received. Later ones are sent again.
-// 4. `renew` extends the lease, and `end_lease` ends it when the worker's process has ended.
-//
-// A run times out only when its worker says `timed_out`, because its result may be waiting on the
-// other side of a broken link.
+// 4. `renew` extends a timed lease, and `end_lease` ends it when the worker's process has ended.
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "base/assert.hpp"
@@ -36,6 +42,15 @@ Result<void> require_lease(const JobPeer& peer, const MapFields& in) {
 
 }  // namespace
 
+RunOwner JobPeer::as_owner() const {
+  RunOwner out;
+  out.lease = lease ? lease->id : 0;
+  out.is_local = lease && lease->is_local();
+  out.stops_jobs = stops_jobs;
+  std::from_chars(process.data(), process.data() + process.size(), out.process_id);
+  return out;
+}
+
 Result<void> JobProtocol::grant_lease(Request& request) {
   MapFields& in = request.in;
   JobPeer& peer = request.peer;
@@ -51,17 +66,36 @@ Result<void> JobProtocol::grant_lease(Request& request) {
     notes_.push_back("a lease was not stored, so a restart of the server may repeat its jobs: " +
                      stored.error().text());
   }
-  if (const auto known = leases_.find(id); known != leases_.end()) {
-    move_lease(*known->second, peer);
-    absent_.erase(id);
+  give_lease(peer, {id, duration_ms, engine_.elapsed_ms() + duration_ms});
+  return {};
+}
+
+Result<Json> JobProtocol::hold_lease(Request& request) {
+  JobPeer& peer = request.peer;
+  const std::uint64_t id = request.in.integer("lease", 1, k_local_leases_end - 1);
+  if (!request.in.good() || !peer.is_varve || peer.capacity == 0 || peer.lease || peer.is_evicted ||
+      !peer.runs.empty() || !engine_.is_lease_held(id)) {
+    return bad_call(
+        "invalid_lease",
+        "`hold_lease` needs a worker without a lease or runs, which has locked the byte "
+        "of its `lease` in the file that came with the reply to `hello`");
   }
-  peer.lease = {id, duration_ms, engine_.elapsed_ms() + duration_ms};
-  leases_[id] = &peer;
+  engine_.expect_local_lease();
+  give_lease(peer, {id, 0, k_nil});
+  return Json::object();
+}
+
+void JobProtocol::give_lease(JobPeer& peer, const JobPeer::Lease& lease) {
+  if (const auto known = leases_.find(lease.id); known != leases_.end()) {
+    move_lease(*known->second, peer);
+    absent_.erase(lease.id);
+  }
+  peer.lease = lease;
+  leases_[lease.id] = &peer;
   for (auto& [execution_id, run] : peer.runs) {
     run.claimed = false;
     run.revoked = run.is_told_to_stop = false;  // `cancel_execution` may have been lost
   }
-  return {};
 }
 
 void JobProtocol::move_lease(JobPeer& from, JobPeer& to) {
@@ -80,6 +114,9 @@ void JobProtocol::await_return(JobPeer& peer) {
   absent.process = peer.process;
   absent.host = peer.host;
   move_lease(peer, absent);
+  if (absent.lease->is_local()) {
+    absent.lease->ends_at_ms = 0;  // most likely it has died
+  }
 }
 
 void JobProtocol::revoke_lease(JobPeer& peer) {
@@ -93,20 +130,27 @@ void JobProtocol::revoke_lease(JobPeer& peer) {
 
 std::optional<std::uint64_t> JobProtocol::watch_leases() {
   std::optional<std::uint64_t> wait_ms;
+  const std::uint64_t now = engine_.elapsed_ms();
   for (auto next = leases_.begin(); next != leases_.end();) {
     JobPeer& peer = *(next++)->second;
-    if (const std::uint64_t now = engine_.elapsed_ms(); now < peer.lease->ends_at_ms) {
-      wait_ms = sooner(wait_ms, peer.lease->ends_at_ms - now);
+    JobPeer::Lease& lease = *peer.lease;
+    if (lease.is_local() && now >= lease.ends_at_ms && !peer.runs.empty() &&
+        engine_.is_lease_held(lease.id)) {
+      lease.ends_at_ms = now + k_lease_probe_interval_ms;
+    }
+    if (now < lease.ends_at_ms) {
+      wait_ms = sooner(wait_ms, lease.ends_at_ms - now);
       continue;
     }
-    if (!peer.runs.empty()) {
+    if (!lease.is_local() && !peer.runs.empty()) {
       notes_.push_back("the lease of the worker process " +
                        peer.process.substr(0, peer.process.find(':')) + " on " + peer.host +
                        " has ended, so its jobs count as interrupted");
     }
     watch_runs(peer);
     for (auto& [id, run] : peer.runs) {
-      run.started = true;  // a job may have killed its worker before `started` had left
+      // On another machine, a job may have killed its worker before `started` had left.
+      run.started = run.started || !lease.is_local();
     }
     revoke_lease(peer);
   }
@@ -114,7 +158,8 @@ std::optional<std::uint64_t> JobProtocol::watch_leases() {
     watch_runs(peer);
     peer.output.clear();
   }
-  if (leases_.empty()) {
+  if (std::ranges::none_of(leases_,
+                           [](const auto& one) { return one.second->has_timed_lease(); })) {
     engine_.expect_no_lease();
   }
   return wait_ms;
@@ -131,6 +176,7 @@ JobPeer::Run& JobProtocol::adopt(JobPeer& peer, std::string_view id, JobEngine::
   note_run(peer, job);
   const auto inherited = engine_.inherited_runs().find(job.id);
   if (inherited == engine_.inherited_runs().end()) {
+    engine_.acquire_lock(job);  // in case its note was lost
     set_state(peer, run, JobPeer::Run::State::overdue);
     return run;
   }
@@ -148,6 +194,8 @@ Result<Json> JobProtocol::claim_run(Request& request) {
   const std::string_view id = request.in.text("execution_id");
   const auto job_id = job_id_of(request.in.text("job_id"));
   const std::uint64_t attempted_at = request.in.time("attempted_at");
+  const std::uint64_t number = is_given(request.in, "number") ? request.in.integer("number") : 0;
+  const std::uint64_t spent_ms = is_given(request.in, "spent_ms") ? request.in.time("spent_ms") : 0;
   request.in.require(job_id.has_value());
   VARVE_TRY(require_lease(peer, request.in));
   if (const auto known = peer.runs.find(id); known != peer.runs.end()) {
@@ -157,11 +205,14 @@ Result<Json> JobProtocol::claim_run(Request& request) {
   const auto index = engine_.jobs().index_of(*job_id);
   bool kept = index && !engine_.in_use().contains(*job_id);
   if (kept && engine_.job(*index).state == JobState::executing) {
-    kept = engine_.inherited_runs().contains(*job_id) &&
-           engine_.job(*index).attempted_at == attempted_at;
+    const auto owner = engine_.inherited_runs().find(*job_id);
+    // The number distinguishes a retry that began in the same millisecond.
+    kept = owner != engine_.inherited_runs().end() &&
+           engine_.job(*index).attempted_at == attempted_at &&
+           (number == 0 || owner->second.number == 0 || owner->second.number == number);
   }
   if (kept) {
-    adopt(peer, id, *index);
+    adopt(peer, id, *index).spent_ms = spent_ms;
   }
   return std::move(Json::object().set("kept", kept));
 }
@@ -204,13 +255,15 @@ Result<Json> JobProtocol::resume(Request& request) {
     }
   }
   peer.lease->resumed = true;
-  engine_.end_inherited_locks(peer.lease->id);
+  engine_.note_resumption(peer.lease->id);
   return Json::object();
 }
 
 Result<Json> JobProtocol::renew(Request& request) {
   VARVE_TRY(require_lease(request.peer, request.in));
-  request.peer.lease->ends_at_ms = engine_.elapsed_ms() + request.peer.lease->duration_ms;
+  if (request.peer.has_timed_lease()) {
+    request.peer.lease->ends_at_ms = engine_.elapsed_ms() + request.peer.lease->duration_ms;
+  }
   return Json::object();
 }
 

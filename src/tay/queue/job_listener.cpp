@@ -7,7 +7,9 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
+#include <cstring>
 #include <tuple>
 #include <utility>
 
@@ -15,6 +17,7 @@
 #include "base/start_thread.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/range_lock.hpp"
+#include "io/system_file.hpp"
 
 namespace varve::tay {
 
@@ -33,6 +36,26 @@ constexpr std::chrono::seconds k_crowded_idle_timeout(1);
 constexpr std::chrono::milliseconds k_path_check_interval(500);
 constexpr std::chrono::milliseconds k_accept_pause(100);
 constexpr std::chrono::microseconds k_longest_producer_wait(2000);
+
+// As send(2). The peer gets a copy of the `attached` descriptor with the first byte.
+ssize_t send_with_descriptor(int socket, std::string& bytes, std::optional<int> attached) {
+  iovec data{bytes.data(), bytes.size()};
+  msghdr message{};
+  message.msg_iov = &data;
+  message.msg_iovlen = 1;
+  alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int))> control{};
+  if (attached) {
+    cmsghdr header{};
+    header.cmsg_len = CMSG_LEN(sizeof(int));
+    header.cmsg_level = SOL_SOCKET;
+    header.cmsg_type = SCM_RIGHTS;
+    std::memcpy(control.data(), &header, sizeof header);
+    std::memcpy(&control[CMSG_LEN(0)], &*attached, sizeof(int));
+    message.msg_control = control.data();
+    message.msg_controllen = control.size();
+  }
+  return ::sendmsg(socket, &message, MSG_NOSIGNAL);
+}
 
 }  // namespace
 
@@ -292,6 +315,18 @@ void JobListener::answer(Connection& connection) {
   }
   if (connection.closing) {
     protocol_->disconnect(connection.peer, true);
+  } else if (std::exchange(connection.peer.wants_lease_lock, false)) {
+    prepare_lease_lock(connection);
+  }
+}
+
+// Without the file, the worker runs its jobs without a lease.
+void JobListener::prepare_lease_lock(Connection& connection) {
+  if (auto file = open_lease_lock(root_)) {
+    connection.lease_lock = *std::move(file);
+  } else if (!std::exchange(reported_missing_lease_lock_, true)) {
+    note("a worker got no lease, so a restart of the server may repeat its jobs: " +
+         file.error().text());
   }
 }
 
@@ -299,9 +334,11 @@ bool JobListener::send_output(Connection& connection) {
   std::string& output = connection.peer.output;
   const bool was_blocked = output.size() >= k_max_unsent_bytes;
   if (!output.empty()) {
-    const ssize_t count =
-        ::send(connection.socket.get(), output.data(), output.size(), MSG_NOSIGNAL);
+    const ssize_t count = send_with_descriptor(
+        connection.socket.get(), output,
+        connection.lease_lock ? io::descriptor_of(*connection.lease_lock) : std::nullopt);
     if (count >= 0) {
+      connection.lease_lock.reset();  // or the worker's lease would outlive the worker
       output.erase(0, static_cast<std::size_t>(count));
     } else if (errno != EAGAIN && errno != EINTR) {
       // The peer is gone or going. Its last reports are still read, up to the end of its input.

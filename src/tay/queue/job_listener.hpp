@@ -32,7 +32,7 @@ class JobListener {
   // `root` is the store's directory, and outlives the listener.
   JobListener(std::unique_ptr<JobProtocol> protocol, Transact transact, io::Directory& root,
               ListenOptions options);
-  // Ends the thread. The runs of connected workers are interrupted.
+  // Ends the thread. The runs of connected workers without a lease are interrupted.
   ~JobListener();
   JobListener(const JobListener&) = delete;
   JobListener& operator=(const JobListener&) = delete;
@@ -61,6 +61,7 @@ class JobListener {
     OwnSocket socket;
     JobPeer peer;
     std::string input;
+    std::unique_ptr<io::File> lease_lock;  // goes to the peer with the next output
     Clock::time_point accepted_at = Clock::now();
     Clock::time_point read_at = accepted_at;
     bool closing = false;  // no more input is read; the next round removes it
@@ -80,6 +81,7 @@ class JobListener {
   void open_further(std::string path, std::string_view place);
   void stay_reachable();
   void answer(Connection& connection);
+  void prepare_lease_lock(Connection& connection);
   // True if the connection has work for another round.
   static bool send_output(Connection& connection);
   void serve_producers_first(Clock::duration round_time);
@@ -98,6 +100,7 @@ class JobListener {
   Clock::time_point accept_from_;
   Clock::time_point check_path_at_;
   bool reported_unreachable_ = false;
+  bool reported_missing_lease_lock_ = false;
 
   std::string path_;     // constant after open()
   io::Descriptor wake_;  // an eventfd; constant after open()

@@ -8,7 +8,7 @@
 namespace varve::tay {
 
 bool JobEngine::is_listed(const Job& job) const {
-  return job.state != JobState::available || (!in_use_.contains(job.id) && !is_on_hold(holds_, job));
+  return job.state != JobState::available || (!is_in_use(job.id) && !is_on_hold(holds_, job));
 }
 
 ReadyIndex JobEngine::make_index(ReadyIndex::Kind kind, std::optional<bool> long_lists) const {
@@ -45,6 +45,11 @@ void JobEngine::leave_indexes(Index index) {
 }
 
 void JobEngine::list(Index index) {
+  const bool is_first = keeps_its_turn(job(index));
+  if (is_first) {
+    const std::string& key = *lock_of(job(index));
+    change_lock(key, [&] { locks_.reserve(key, {job(index), index, false, true}); });
+  }
   if (const std::uint64_t due = due_ms(job(index)); due != job(index).eligible_at) {
     deferred_.emplace(due, index);
     deferred_until_.emplace(index, due);
@@ -59,7 +64,8 @@ void JobEngine::list(Index index) {
     start_deadlines_.emplace(terms->expires_at_ms, index);
   }
   if (terms != nullptr && !terms->lock.empty()) {
-    change_lock(terms->lock, [&] { locks_.add(terms->lock, {one, index, has_long_list(one)}); });
+    const LockTable::Waiter waiter(one, index, has_long_list(one), is_first);
+    change_lock(terms->lock, [&] { locks_.add(terms->lock, waiter); });
   } else {
     enter_indexes(index);
   }
@@ -70,19 +76,25 @@ void JobEngine::unlist(Index index) {
     deferred_.erase({until.mapped(), index});
   }
   const Job& one = job(index);
+  const std::string* const reserved = locks_.reserved_by(index);
+  const bool is_first = reserved != nullptr;
+  if (is_first) {
+    change_lock(std::string(*reserved), [&] { locks_.end_reservation(index); });
+  }
   const JobTerms* const terms = one.state == JobState::available ? terms_->find(one) : nullptr;
   if (terms != nullptr) {
     start_deadlines_.erase({terms->expires_at_ms, index});
   }
   if (terms != nullptr && !terms->lock.empty()) {
-    change_lock(terms->lock, [&] { locks_.remove(terms->lock, {one, index, has_long_list(one)}); });
+    const LockTable::Waiter waiter(one, index, has_long_list(one), is_first);
+    change_lock(terms->lock, [&] { locks_.remove(terms->lock, waiter); });
   } else {
     leave_indexes(index);
   }
 }
 
-void JobEngine::set_in_use(const Id& id, bool is_in_use) {
-  if (is_in_use) {
+void JobEngine::set_in_use(const Id& id, bool is_used) {
+  if (is_used) {
     in_use_.insert(id);
   } else {
     in_use_.erase(id);
@@ -93,7 +105,7 @@ void JobEngine::set_in_use(const Id& id, bool is_in_use) {
         gate.end(id, now);
       }
     }
-    release_lock_if_ended(id);
+    release_if_ended(id);
   }
   if (const auto index = jobs_.index_of(id)) {
     unlist(*index);

@@ -115,7 +115,7 @@ void JobEngine::apply_policies(const QueuePolicies& policies) {
 
 Result<void> JobEngine::load_policies() {
   std::ignore = errors_.load(&jobs_);  // reported when an error is to be stored
-  load_longest_lease();
+  load_leases();
   VARVE_ASSIGN(const QueuePolicies stored, read_policies(writer_.owner().root()));
   VARVE_ASSIGN(holds_, read_holds(writer_.owner().root()));
   // Neither is needed to run, so a failure leaves them to the next writer.

@@ -87,13 +87,16 @@ struct JobPeer {
     bool claimed = true;
     bool timed_out = false;
     bool is_told_to_stop = false;
+    std::uint64_t spent_ms = 0;  // of its timeout, before it was claimed from an earlier server
   };
   struct Lease {
     std::uint64_t id = 0;
-    std::uint64_t duration_ms = 0;
-    std::uint64_t ends_at_ms = 0;
-    std::uint64_t last_run = 0;  // a RunOwner::number
-    bool resumed = false;        // the worker has claimed its runs on this connection
+    std::uint64_t duration_ms = 0;  // 0 for a local lease
+    std::uint64_t ends_at_ms = 0;   // for a local lease, when its worker's life is checked next
+    std::uint64_t last_run = 0;     // a RunOwner::number
+    bool resumed = false;           // the worker has claimed its runs on this connection
+
+    bool is_local() const { return duration_ms == 0; }
   };
   std::string output;
   bool greeted = false;
@@ -116,6 +119,7 @@ struct JobPeer {
   std::set<std::string> schedules;  // that it has declared
   bool is_varve = false;            // one of Varve's own clients, and not an SDK
   std::optional<Lease> lease;
+  bool wants_lease_lock = false;  // the caller passes it with the next output; see local_leases.hpp
   // Its lease has ended or moved. The caller reads no further frame, and closes the connection.
   bool is_evicted = false;
   // These, and the times of runs and leases, are of JobEngine::elapsed_ms().
@@ -126,6 +130,9 @@ struct JobPeer {
   std::string label() const {
     return process.empty() ? runtime : host + ':' + process.substr(0, process.find(':'));
   }
+  bool has_timed_lease() const { return lease && !lease->is_local(); }
+  // For a run that has yet to get its number.
+  RunOwner as_owner() const;
   bool takes_jobs() const { return !demand.tasks.empty() || demand.all_tasks || wants_offers; }
   // A stopping worker keeps a silent connection open for the calls that its jobs left running.
   bool has_left() const { return !takes_jobs() && runs.size() == silent_runs; }
@@ -216,6 +223,7 @@ class JobProtocol {
   Result<Json> report(Request& request);
   Result<Json> heartbeat(Request& request);
   Result<Json> unclaimed(Request& request);
+  Result<Json> hold_lease(Request& request);
   Result<Json> renew(Request& request);
   Result<Json> claim_run(Request& request);
   Result<Json> resume(Request& request);
@@ -223,6 +231,7 @@ class JobProtocol {
   Result<Json> end_lease(Request& request);
 
   Result<void> grant_lease(Request& request);
+  void give_lease(JobPeer& peer, const JobPeer::Lease& lease);
   void move_lease(JobPeer& from, JobPeer& to);
   void await_return(JobPeer& peer);
   void revoke_lease(JobPeer& peer);
@@ -253,6 +262,8 @@ class JobProtocol {
   void check_declarations();
   void note_refusal(const Error& error);
   Ending ending_of(Request& request, const JobPeer::Run& run);
+  // Unset unless the job is executing, and its worker is known.
+  std::optional<JobAttempt> current_attempt(const Job& job) const;
   void note_run(const JobPeer& peer, const Job& job);
   // Without a `traceback`, the summary is the server's own.
   void note_failure(const JobId& id, const std::string& summary,
@@ -264,6 +275,8 @@ class JobProtocol {
   // Adds to a failure that the server has stored. False if that run has no stored end.
   bool amend_failure(const JobId& id, std::uint64_t started_at_ms, const std::string& cause,
                      const std::string& stack, bool replaces_stack);
+  // Ends the job's run if that is inherited and began at this time. `terms` are as in `started`.
+  void time_out_inherited(const JobId& id, std::uint64_t started_at_ms, MapFields& terms);
   // Cancels the job unless that has been done, and has its function ended.
   Result<Stop> stop_job(JobEngine::Index index);
   Json pending_stops();
@@ -316,6 +329,7 @@ class JobProtocol {
   std::uint64_t worker_count_ = 0;
   std::map<JobId, Progress> progress_;  // at most one for each run of a peer
   std::uint64_t find_waits_at_ms_ = 0;
+  std::uint64_t started_at_ms_ = engine_.elapsed_ms();
   std::map<JobId, RunFacts> runs_;        // one for each run of a peer
   std::map<JobId, std::uint64_t> stops_;  // with the time until which workers hear of each
   std::vector<std::string> notes_;

@@ -24,7 +24,8 @@ Json page_reply(const JobTable& table, const JobPage& page, std::size_t handled)
 // Without `full`, only the members that Tay's SDK reads.
 Json job_members(const JobCopy& copy, const std::optional<JobError>& error, bool full);
 
-// Adds `attempts`, `lock` and `expires_at` to such members, as far as the job has them.
+// Adds `runs` to such members, and those of `forfeited_attempts`, `attempts`, `lock` and
+// `expires_at` that the job has.
 void add_job_notes(Json& out, const Job& job, const ErrorLog& errors, const TermsFile& terms,
                    const JobAttempt* running = nullptr);
 

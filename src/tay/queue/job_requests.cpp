@@ -103,6 +103,7 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
       Route{"failed", "accepted", &JobProtocol::report},
       Route{"unclaimed", "unclaimed", &JobProtocol::unclaimed},
       Route{"heartbeat", "heartbeat_ok", &JobProtocol::heartbeat},
+      Route{"hold_lease", "lease_held", &JobProtocol::hold_lease},
       Route{"renew", "renewed", &JobProtocol::renew},
       Route{"claim_run", "run_claimed", &JobProtocol::claim_run},
       Route{"resume", "resumed", &JobProtocol::resume},
@@ -188,6 +189,7 @@ Result<Json> JobProtocol::hello(Request& request) {
     return Json::object();
   }
   request.peer.stops_jobs = is_set(in, "stops_jobs");
+  request.peer.wants_lease_lock = is_set(in, "lease_lock");
   request.peer.sends_heartbeats = is_set(in, "heartbeats");
   if (is_given(in, "process")) {
     request.peer.process = cut_text(in.text("process"), k_max_process_name_bytes);
@@ -284,10 +286,8 @@ Result<Json> JobProtocol::job_json(JobEngine::Index index, bool full) const {
     job.set("progress", *progress);
   }
   const Job& stored = engine_.job(index);
-  const auto run = runs_.find(stored.id);
-  const bool is_running = run != runs_.end() && stored.state == JobState::executing;
-  add_job_notes(job, stored, engine_.errors(), engine_.terms(),
-                is_running ? &run->second.attempt : nullptr);
+  const std::optional<JobAttempt> current = current_attempt(stored);
+  add_job_notes(job, stored, engine_.errors(), engine_.terms(), current ? &*current : nullptr);
   if (const Id* const holder = engine_.lock_holder(stored)) {
     job.set("lock_holder", base::to_hex(*holder));
   }

@@ -11,6 +11,7 @@
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
 #include "tay/queue/job_protocol.hpp"
+#include "tay/queue/run_count.hpp"
 
 namespace varve::tay {
 
@@ -56,6 +57,23 @@ JobProtocol::JobProtocol(JobEngine& engine, Scheduler& scheduler, std::string st
                      "; see `varve job list " + base::shell_word(engine.writer().owner().path()) +
                      " --held` and `varve job release`");
   }
+  if (const std::size_t inherited = engine.inherited_runs().size(); inherited != 0) {
+    notes_.push_back("keeping " + model::count_of(inherited, "running job") +
+                     " for the workers of the previous server");
+  }
+}
+
+void JobProtocol::time_out_inherited(const JobId& id, std::uint64_t started_at_ms,
+                                     MapFields& terms) {
+  const auto index = engine_.jobs().index_of(id);
+  if (!engine_.inherited_runs().contains(id) ||
+      engine_.job(index.value()).attempted_at != started_at_ms) {
+    return;
+  }
+  JobPeer::Run run{id, engine_.shown(*index).execution};
+  read_run_terms(terms, run);
+  note_failure(id, "the run exceeded its timeout");
+  end({run, Outcome::timeout});
 }
 
 std::optional<JobEngine::Index> JobProtocol::running(const JobPeer::Run& run) const {
@@ -159,6 +177,7 @@ void JobProtocol::set_state(JobPeer& peer, JobPeer::Run& run, RunState state) {
   }
   if (state == RunState::overdue) {
     run.overdue_at_ms = engine_.elapsed_ms();
+    engine_.note_function(run.job, peer.as_owner());
   }
   if (state == RunState::silent && peer.alone == run.job) {
     peer.alone.reset();
@@ -181,7 +200,8 @@ void JobProtocol::release(JobPeer& peer, JobPeer::Run& run) {
 
 void JobProtocol::acknowledge(Request& request, JobPeer::Run& run) {
   request.peer.sends_started = true;
-  if (!std::exchange(run.started, true) && running(run) && !request.peer.lease) {
+  if (!std::exchange(run.started, true) && running(run) && !request.peer.has_timed_lease()) {
+    run.timeout_ms -= run.timeout_ms == k_nil ? 0 : std::min(run.timeout_ms, run.spent_ms);
     engine_.time_run(run.job, run.timeout_ms);
   }
   if (request.in.has("job_id")) {
@@ -195,6 +215,11 @@ void JobProtocol::acknowledge(Request& request, JobPeer::Run& run) {
 }
 
 void JobProtocol::end_as_reported(Request& request, const JobPeer::Run& run) {
+  if (is_set(request.in, "skipped")) {  // the worker did not call the function
+    const Job& job = engine_.job(running(run).value());
+    const std::uint64_t runs = count_runs_of(job, engine_.errors(), engine_.terms()).runs;
+    note_run_count(job, std::max<std::uint64_t>(runs, 1) - 1, engine_.errors());
+  }
   Ending ending = ending_of(request, run);
   if (!ending.again_now) {
     suspects_.erase(run.job);
@@ -261,7 +286,7 @@ JobProtocol::Ending JobProtocol::ending_at_disconnect(const JobPeer& peer, const
     return interruption;
   }
   // Such a worker is killed at its timeout, perhaps a moment before the deadline here.
-  if (run.timed_out || (peer.is_varve && !peer.lease && !run.stuck &&
+  if (run.timed_out || (peer.is_varve && !peer.has_timed_lease() && !run.stuck &&
                         engine_.elapsed_ms() - run.sent_at_ms >= run.timeout_ms)) {
     note_failure(run.job, "the run exceeded its timeout");
     return {run, Outcome::timeout};

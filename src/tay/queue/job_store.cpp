@@ -114,7 +114,8 @@ Result<void> JobStore::Impl::commit(std::span<JobOperation* const> batch) {
     const std::uint64_t policy_changes = engine.policy_changes();
     auto done = perform_all(batch);
     const bool has_news = !done || engine.writer().next_sequence() != before ||
-                          engine.in_use().size() != in_use || engine.policy_changes() != policy_changes;
+                          engine.in_use().size() != in_use ||
+                          engine.policy_changes() != policy_changes;
     if (done) {
       guard.after_commit([this] {
         mutex.assume_held();

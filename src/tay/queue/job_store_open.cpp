@@ -6,8 +6,10 @@
 #include "detect/other_store.hpp"
 #include "engine/files/inner_swap.hpp"
 #include "engine/replace/salvage_in_place.hpp"
+#include "model/repair_advice.hpp"
 #include "tay/format.hpp"
 #include "tay/queue/job_store_impl.hpp"
+#include "tay/queue/open_engine.hpp"
 #include "tay/queue/torn_tail.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/write/activation.hpp"
@@ -67,8 +69,8 @@ Result<std::string> replace_torn_store(io::FileSystem& files, const std::string&
     }
     Error error = to_error(torn);
     error.code = ErrorCode::damaged;
-    error.message +=
-        "; the store has other faults too, so it was left as it is: run `varve repair`";
+    error.message += "; the store has other faults too, so it was left as it is; run `" +
+                     model::repair_command(path) + '`';
     return std::unexpected(std::move(error));
   };
   VARVE_ASSIGN(const SalvageReport report,
@@ -79,7 +81,7 @@ Result<std::string> replace_torn_store(io::FileSystem& files, const std::string&
 
 // From a recovered candidate to an engine that may be used.
 Result<JobEngine> start_engine(std::expected<Candidate, Refusal> candidate,
-                               const JobStoreOptions& options) {
+                               const JobStoreOptions& options, LeaseProbe probe = {}) {
   if (!candidate) {
     return std::unexpected(to_error(candidate.error()));
   }
@@ -92,6 +94,9 @@ Result<JobEngine> start_engine(std::expected<Candidate, Refusal> candidate,
   }
   JobEngine engine(std::move(candidate->jobs), *std::move(writer), options.insertion,
                    std::move(candidate->epoch), std::move(candidate->value_files));
+  if (probe) {
+    engine.set_lease_probe(std::move(probe));
+  }
   VARVE_TRY(engine.load_policies());
   if (options.enforce_timeouts) {
     engine.enforce_timeouts();
@@ -145,8 +150,8 @@ Result<void> JobStore::Impl::begin() {
   return expiry_ms || scheduler.idle_ms() ? start_timer() : Result<void>();
 }
 
-Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const std::string& path,
-                                                 const JobStoreOptions& options) {
+Result<OpenedEngine> open_engine(io::FileSystem& files, const std::string& path,
+                                 const JobStoreOptions& options, LeaseProbe probe) {
   VARVE_TRY(check_store_options(options));
   if (options.salvage_torn_tail) {
     VARVE_TRY(model::finish_inner_swap(files, path));
@@ -165,11 +170,18 @@ Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const st
     VARVE_ASSIGN(original_path, replace_torn_store(files, path, options, candidate.error()));
     candidate = recover(files, path, recovery_options(options));
   }
-  VARVE_ASSIGN(JobEngine engine,
-               detect::naming_other_store(files, path, detect::Product::queue,
-                                          start_engine(std::move(candidate), options)));
-  auto impl = std::make_unique<Impl>(std::move(engine), path, options);
-  impl->original_path = std::move(original_path);
+  VARVE_ASSIGN(
+      JobEngine engine,
+      detect::naming_other_store(files, path, detect::Product::queue,
+                                 start_engine(std::move(candidate), options, std::move(probe))));
+  return OpenedEngine{std::move(engine), std::move(original_path)};
+}
+
+Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const std::string& path,
+                                                 const JobStoreOptions& options) {
+  VARVE_ASSIGN(OpenedEngine opened, open_engine(files, path, options));
+  auto impl = std::make_unique<Impl>(std::move(opened.engine), path, options);
+  impl->original_path = std::move(opened.original_path);
   VARVE_TRY(impl->begin());
   return std::unique_ptr<JobStore>(new JobStore(std::move(impl)));
 }

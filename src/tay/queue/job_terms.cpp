@@ -2,7 +2,9 @@
 // The locks and expiries of a JobEngine's jobs.
 //
 // A job takes its lock when it starts. It keeps the lock for as long as it is executing or in use,
-// and thus until its function is known to have ended, even after a timeout or a cancellation.
+// and thus until its function is known to have ended, even after a timeout or a cancellation. After
+// its first crash, it also keeps its turn. After the second it does not, because it may be the
+// cause.
 //
 // An expiry applies until the job's first start, and not after a retry by hand, which begins a new
 // cycle. The format discards only jobs that have run, so an expired job's attempts are logged as
@@ -33,10 +35,12 @@ Result<void> JobEngine::load_terms() {
         long_lists_.insert(one.id);
       }
     }
-    if (lock_of(one) != nullptr) {
-      inherit_lock(one);
+    if (one.state == JobState::executing || is_in_use(one.id)) {
+      acquire_lock(one);
     }
-    if (terms_->find(one) != nullptr && one.state == JobState::available) {
+    if (terms_->find(one) != nullptr &&
+        (one.state == JobState::available || one.state == JobState::retryable)) {
+      unlist(i);
       list(i);
     }
   }
@@ -83,18 +87,43 @@ void JobEngine::acquire_lock(const Job& one) {
   }
 }
 
-void JobEngine::release_lock_if_ended(const Id& id) {
+void JobEngine::release_if_ended(const Id& id) {
   const std::string* const key = locks_.held_by(id);
-  if (key == nullptr || in_use_.contains(id) || inherited_locks_.contains(id)) {
+  const bool is_noted = errors_.contains(NoteType::function_owner, id);
+  if ((key == nullptr && !is_noted) || is_in_use(id)) {
     return;
   }
-  if (const Job* const one = jobs_.find(id); one == nullptr || one->state != JobState::executing) {
-    change_lock(std::string(*key), [&] { locks_.release(id); });
-    if (!errors_.find_times(NoteType::lock_lease, id).empty()) {
-      std::ignore = errors_.put_times(NoteType::lock_lease, id, {});
-      errors_.forget(NoteType::lock_lease, id);
-    }
+  if (const Job* const one = jobs_.find(id); one != nullptr && one->state == JobState::executing) {
+    return;
   }
+  if (key != nullptr) {
+    change_lock(std::string(*key), [&] { locks_.release(id); });
+  }
+  if (is_noted) {
+    std::ignore = errors_.put_times(NoteType::function_owner, id, {});
+    errors_.forget(NoteType::function_owner, id);
+  }
+}
+
+void JobEngine::note_crash(const Job& one) {
+  if (lock_of(one) == nullptr) {
+    return;
+  }
+  const auto noted = errors_.find_times(NoteType::crashes, one.id);
+  const bool has_earlier = noted.size() == 2 && noted[0] >= one.inserted_at;
+  if (has_earlier && noted[0] == one.attempted_at) {
+    return;  // the log has refused or lost this end before
+  }
+  std::ignore = errors_.put_times(NoteType::crashes, one.id,
+                                  {one.attempted_at, has_earlier ? noted[1] + 1 : 1});
+}
+
+bool JobEngine::keeps_its_turn(const Job& one) const {
+  const bool waits = one.state == JobState::retryable || one.state == JobState::available;
+  return waits && one.attempted_at != k_nil && lock_of(one) != nullptr &&
+         !is_on_hold(holds_, one) &&
+         errors_.find_times(NoteType::crashes, one.id) ==
+             std::vector<std::uint64_t>{one.attempted_at, 1};
 }
 
 std::vector<JobEngine::Index> JobEngine::older_with_same_lock(Index index) const {
@@ -140,7 +169,8 @@ Result<void> JobEngine::forfeit(Index index) {
 }
 
 Result<void> JobEngine::forfeit_expired(std::uint64_t max_jobs) {
-  for (; max_jobs != 0 && !start_deadlines_.empty() && has_expired(start_deadlines_.begin()->second);
+  for (;
+       max_jobs != 0 && !start_deadlines_.empty() && has_expired(start_deadlines_.begin()->second);
        --max_jobs) {
     VARVE_TRY(forfeit(start_deadlines_.begin()->second));
   }

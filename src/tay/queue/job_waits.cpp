@@ -103,6 +103,12 @@ void JobProtocol::find_frozen(std::span<JobPeer* const> peers) {
       frozen.insert(peer->process);
     }
   }
+  // A worker that is paused across a restart has no connection, and nothing else ends its runs.
+  for (const auto& [job, owner] : engine_.inherited_runs()) {
+    if (owner.is_local && engine_.elapsed_ms() - started_at_ms_ >= k_report_after_ms) {
+      frozen.insert(std::to_string(owner.process_id));
+    }
+  }
   for (const std::string& process : frozen) {
     if (!frozen_.contains(process)) {
       notes_.push_back("the worker process " + process.substr(0, process.find(':')) +

@@ -8,7 +8,8 @@
 namespace varve::tay {
 
 void LockTable::drop_if_unused(Locks::iterator lock) {
-  if (lock->second.holders.empty() && lock->second.lanes.empty()) {
+  if (lock->second.holders.empty() && lock->second.lanes.empty() &&
+      lock->second.reservations.empty()) {
     locks_.erase(lock);
   }
 }
@@ -36,13 +37,39 @@ std::vector<std::uint32_t> LockTable::candidates(const std::string& key) const {
     return {};
   }
   std::vector<Waiter> firsts;
+  const std::set<Waiter>& reservations = lock->second.reservations;
   for (const auto& [lane, waiters] : lock->second.lanes) {
-    firsts.push_back(*waiters.begin());
+    const Waiter& first = *waiters.begin();
+    if (reservations.empty() || first.index == reservations.begin()->index ||
+        first < *reservations.begin()) {
+      firsts.push_back(first);
+    }
   }
   std::ranges::sort(firsts);
   std::vector<std::uint32_t> out(firsts.size());
   std::ranges::transform(firsts, out.begin(), &Waiter::index);
   return out;
+}
+
+void LockTable::reserve(const std::string& key, const Waiter& waiter) {
+  if (reserved_.try_emplace(waiter.index, key).second) {
+    locks_[key].reservations.insert(waiter);
+  }
+}
+
+void LockTable::end_reservation(std::uint32_t job_index) {
+  if (const auto reserved = reserved_.extract(job_index)) {
+    const auto lock = locks_.find(reserved.mapped());
+    VARVE_ASSERT(lock != locks_.end());
+    std::erase_if(lock->second.reservations,
+                  [job_index](const Waiter& one) { return one.index == job_index; });
+    drop_if_unused(lock);
+  }
+}
+
+const std::string* LockTable::reserved_by(std::uint32_t job_index) const {
+  const auto found = reserved_.find(job_index);
+  return found != reserved_.end() ? &found->second : nullptr;
 }
 
 void LockTable::acquire(const std::string& key, const Id& job) {

@@ -5,6 +5,9 @@
 // distinguish. Only the oldest job of each lane of a free lock is a *candidate*, and enters the
 // engine's indexes. The other jobs thus cost nothing when a job is chosen, and a lane that cannot
 // start blocks no other.
+//
+// A job that a crash has interrupted *reserves* its lock, also while it waits for its retry. No
+// later job is then a candidate.
 #pragma once
 
 #include <compare>
@@ -23,8 +26,9 @@ namespace varve::tay {
 class LockTable {
  public:
   struct Waiter {
-    Waiter(const Job& job, std::uint32_t job_index, bool has_long_list)
+    Waiter(const Job& job, std::uint32_t job_index, bool has_long_list, bool has_reserved)
         : inserted_at(job.inserted_at),
+          yields(!has_reserved),
           eligible_at(job.eligible_at),
           order(job.available_sequence),
           index(job_index),
@@ -32,6 +36,7 @@ class LockTable {
     auto operator<=>(const Waiter&) const = default;
 
     std::uint64_t inserted_at;
+    bool yields;  // decides among the jobs of one millisecond, since a retry changes the next two
     std::uint64_t eligible_at;
     std::uint64_t order;
     std::uint32_t index;
@@ -44,6 +49,12 @@ class LockTable {
   // The oldest first; empty while the lock is held.
   std::vector<std::uint32_t> candidates(const std::string& key) const;
 
+  // A job has at most one reservation, which is independent of add() and remove().
+  void reserve(const std::string& key, const Waiter& waiter);
+  void end_reservation(std::uint32_t job_index);
+  // The lock; null if the job has reserved none.
+  const std::string* reserved_by(std::uint32_t job_index) const;
+
   // A lock has several holders only if a server that ignores locks has started them.
   void acquire(const std::string& key, const Id& job);
   void release(const Id& job);
@@ -54,6 +65,7 @@ class LockTable {
  private:
   struct Lock {
     std::set<Id> holders;
+    std::set<Waiter> reservations;
     std::map<decltype(Waiter::lane), std::set<Waiter>> lanes;  // none is empty
   };
   using Locks = std::map<std::string, Lock>;
@@ -61,6 +73,7 @@ class LockTable {
 
   Locks locks_;
   std::map<Id, std::string> held_;
+  std::map<std::uint32_t, std::string> reserved_;  // by the job's index
 };
 
 }  // namespace varve::tay

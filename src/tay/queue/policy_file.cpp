@@ -11,6 +11,7 @@
 #include "io/publish.hpp"
 #include "io/small_file.hpp"
 #include "io/take_after.hpp"
+#include "model/repair_advice.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/payload/event.hpp"
 #include "tay/payload/value_json.hpp"
@@ -131,7 +132,8 @@ Result<QueuePolicies> read_policies(const io::Directory& root) {
     // Without them, a paused or limited queue would run at full speed.
     return fail(ErrorCode::damaged, "damaged_policies",
                 "the queues' policies cannot be read (" + policies.error().message +
-                    "), so no job can run; run `varve repair`",
+                    "), so no job can run; run `" +
+                    model::repair_command(io::split_path(file->path()).parent) + '`',
                 file->path());
   }
   return policies;

@@ -292,8 +292,7 @@ Result<bool> Scheduler::deliver(const std::string& id, Entry& entry, std::uint64
       entry.lingering.insert(job->id);
     }
   }
-  std::erase_if(entry.lingering,
-                [this](const JobId& job) { return !engine_.in_use().contains(job); });
+  std::erase_if(entry.lingering, [this](const JobId& job) { return !engine_.is_in_use(job); });
   live += entry.lingering.size();
   was_busy = was_busy || !entry.lingering.empty();
   const bool skips = definition.overlap == Overlap::skip && was_busy;

@@ -9,6 +9,7 @@
 #include "base/assert.hpp"
 #include "base/cursor.hpp"
 #include "io/small_file.hpp"
+#include "model/repair_advice.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/queue/policy_file.hpp"
 
@@ -172,7 +173,8 @@ Result<void> TermsFile::check() const {
   if (has_lost_entries_) {
     return fail(ErrorCode::damaged, "damaged_terms",
                 "the locks and expiries of some jobs cannot be read from either of their files, so "
-                "no job can run; run `varve repair`",
+                "no job can run; run `" +
+                    model::repair_command(root_->path()) + '`',
                 root_->path() + '/' + std::string(k_terms_name));
   }
   return {};

@@ -66,9 +66,6 @@ class QueueServer {
   }
   bool is_stalled() const { return protocol_.statistics().stalled; }
 
-  tay::JobEngine engine;
-
- private:
   static std::vector<tay::WireMessage> messages_in(std::string_view frames) {
     std::vector<tay::WireMessage> out;
     while (const auto frame = tay::take_frame(frames, tay::k_max_frame_bytes).value()) {
@@ -76,6 +73,10 @@ class QueueServer {
     }
     return out;
   }
+
+  tay::JobEngine engine;
+
+ private:
   void connect_worker() {
     worker_ = {};
     ask(true, "hello",

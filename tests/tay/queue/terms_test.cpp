@@ -74,6 +74,28 @@ TEST_F(TermsTest, JobsThatWaitForALockAreInNoIndex) {
   EXPECT_EQ(engine().first_ready_for(any), holder + 1);
 }
 
+TEST_F(TermsTest, AJobKeepsItsTurnAfterItsFirstCrashOnly) {
+  JobDefinition other_task = work(2);
+  other_task.worker_key = "other";
+  const auto first = add({"k"});
+  const auto second = add({"k"}, other_task);
+  add({"k"});
+  const JobDemand any{.tasks = {}, .all_tasks = true, .queues = {}};
+  const JobDemand only_other{.tasks = {"other"}, .all_tasks = false, .queues = {}};
+  ASSERT_TRUE(engine().start(first));
+  commit();
+  restart();
+  EXPECT_EQ(engine().first_ready_for(any), std::nullopt);
+  environment.advance_ns(k_minute_ns);
+  ASSERT_TRUE(engine().make_due_available());
+  EXPECT_EQ(engine().first_ready_for(only_other), std::nullopt);
+  EXPECT_EQ(engine().first_ready_for(any), first);
+  ASSERT_TRUE(engine().start(first));
+  commit();
+  restart();
+  EXPECT_EQ(engine().first_ready_for(any), second);
+}
+
 TEST_F(TermsTest, NoJobOutlivesItsLockInAPowerFailure) {
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
     add({"k"});

@@ -390,7 +390,8 @@ const Registration k_job({
           "serve: a run whose worker or server dies uses an attempt"},
          {"no-salvage", "", "serve: refuse a store with an incomplete last record"},
          {"drain", "DURATION",
-          "serve: how long to wait for running jobs when stopping (default 30s)"},
+          "serve: how long to wait for running jobs when stopping (default 30s); workers of "
+          "varve.tasks deliver later results to the next server"},
          {"fair-queues", "", "serve: queues take turns, instead of the oldest job running first"},
          {"isolate-crashes", "",
           "serve: a job whose worker died runs alone, and uses an attempt if that worker dies too"},

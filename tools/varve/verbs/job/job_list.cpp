@@ -194,6 +194,20 @@ std::string lock_text(const model::ListedJob& job) {
   return notes.lock + ", held by " + (notes.lock_holder == job.id ? "this job" : notes.lock_holder);
 }
 
+// For people: the format logs the attempts that a job has forfeited as if they had run.
+void omit_forfeited_attempts(model::ListedJob& job) {
+  const model::JobNotes& notes = job.failure.notes;
+  if (notes.forfeited_attempts == 0) {
+    return;
+  }
+  job.attempt -= std::min(job.attempt, notes.forfeited_attempts);
+  if (job.attempt == 0) {
+    job.attempted_at.reset();
+  } else if (!notes.attempts.empty()) {
+    job.attempted_at = notes.attempts.back().started_at;
+  }
+}
+
 std::string job_block(const model::ListedJob& job, std::size_t width) {
   terminal::Table table(2);
   table.add({"worker", terminal::printable(job.worker + " in the queue " + job.queue)});
@@ -205,6 +219,9 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
     if (time) {
       table.add({name, job_time(time)});
     }
+  }
+  if (const auto runs = job.failure.notes.runs; runs && *runs != job.attempt) {
+    table.add({"runs", std::to_string(*runs)});
   }
   if (!job.failure.notes.lock.empty()) {
     table.add({"lock", terminal::printable(lock_text(job))});
@@ -330,6 +347,7 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
       session.out().print(shows || is_long ? long_line(job) : job.line);
       return;
     }
+    omit_forfeited_attempts(job);
     if (!shows) {
       std::string().swap(job.failure.traceback);
       job.failure.notes.attempts = std::vector<model::JobAttempt>();

@@ -3,16 +3,17 @@
 import json
 import os
 import shutil
+import signal
 import stat
 import subprocess
 import unittest
 
 from application import NOTE
 from endurance import Endurance
-from served import PATIENCE_S, VARVE
+from served import PATIENCE_S, VARVE, until
 
 SHOP = NOTE + """
-import time
+import os, time
 from varve.tasks import App
 app = App("PATH", timeout=120)
 
@@ -21,6 +22,12 @@ def work(name):
     time.sleep(0.04)
     note(name)
     return name
+
+@app.task(at_most_once=True)
+def gated():
+    while not os.path.exists("gate"):
+        time.sleep(0.02)
+    return "once"
 """
 # Prints the value of each line, or its QueueError. It imports first, because another user may be
 # unable to read the sources.
@@ -36,6 +43,15 @@ for line in sys.stdin:
         print(eval(line), flush=True)
     except QueueError as error:
         print(error.reason, error, flush=True)
+"""
+WORKER = """
+import argparse, os, sys, shop
+from varve.tasks import _worker
+_worker.add_arguments(parser := argparse.ArgumentParser())
+worker = _worker.Worker(shop.app, parser.parse_args(["--no-server"]))
+user, group = map(int, sys.argv[1:])
+os.setgroups([group]), os.setgid(user), os.setuid(user)
+worker.run()
 """
 UNSHARE = ["unshare", "--map-root-user", "--mount", "--net"]
 GROUP, MEMBER, STRANGER = 60_000, 60_001, 60_002
@@ -53,6 +69,19 @@ class Access(Endurance):
 
     def submit(self, name):
         self.assertRegex(evaluate(self.producer, f"work.enqueue({name!r}).id"), "^[0-9a-f]{32}$")
+
+    def check_that_a_paused_worker_keeps_its_run(self, server, worker, web):
+        evaluate(web, "(job := gated.enqueue())")
+        until(lambda: evaluate(web, "job.state()") == "executing")
+        worker.send_signal(signal.SIGSTOP)
+        self.addCleanup(worker.kill)
+        server.kill()
+        server.wait()
+        self.serve()
+        self.assertEqual(evaluate(web, "job.state()"), "executing")
+        self.write("gate", "")
+        worker.send_signal(signal.SIGCONT)
+        self.assertEqual(evaluate(web, "job.result(120)"), "once")
 
 
 class Containers(Access):
@@ -79,6 +108,10 @@ class Containers(Access):
     def test_restarts_and_kills(self):
         self.producer = self.web()
         self.endure()
+
+    def test_a_run_outlasts_the_servers_container(self):
+        self.check_that_a_paused_worker_keeps_its_run(self.serve("--create"),
+                                                      self.worker("--no-server"), self.web())
 
     def test_the_inner_socket_appears_on_request_and_disturbs_no_command(self):
         server = self.serve("--create")
@@ -144,6 +177,11 @@ class Users(Access):
     def test_restarts_and_kills(self):
         self.producer, server = self.web(MEMBER, GROUP), self.serve()
         self.endure(server=server)
+
+    def test_the_run_of_a_worker_that_cannot_read_the_store_outlasts_the_server(self):
+        server = self.serve()
+        worker = self.python("-c", WORKER, str(MEMBER), str(GROUP))
+        self.check_that_a_paused_worker_keeps_its_run(server, worker, self.web())
 
     def test_the_group_is_admitted_and_nobody_else_and_the_store_stays_private(self):
         self.serve()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Servers, producers and workers of release 0.7 with today's, in every mix. `mixes` builds that
-release and runs this; $VARVE_RELEASED names its program."""
+"""Servers, producers and workers of a release with today's, in every mix. `mixes` builds the
+releases and runs this; $VARVE_RELEASE names the commit of one, and $VARVE_RELEASED its program."""
 import itertools
 import os
 import subprocess
@@ -13,8 +13,8 @@ from served import PATIENCE_S, VARVE, until
 # isort: split
 from varve.tasks import QueueError
 
-RELEASE = "04d0d0f4"
-RELEASED = os.environ.get("VARVE_RELEASED")
+RELEASE, RELEASED = os.environ.get("VARVE_RELEASE"), os.environ.get("VARVE_RELEASED")
+IS_0_7 = RELEASE == "04d0d0f4"
 SHOP = NOTE + """
 import asyncio, os, time
 from varve.tasks import App, GiveUp, current_job, report_progress
@@ -40,6 +40,13 @@ def slow():
     while app.job(current_job().id).state() == "executing":
         time.sleep(0.05)
 
+@app.task
+def gated(name):
+    note(name)
+    while not os.path.exists("gate"):
+        time.sleep(0.02)
+    return name
+
 @app.task(every=float(os.environ.get("EVERY", 0.2)) or None)
 def tick():
     note("tick")
@@ -59,6 +66,21 @@ while not running.info().progress:
     time.sleep(0.05)
 check.assertTrue(running.cancel())
 check.assertEqual([one.id for one in app.jobs(state="cancelled")], [running.id])
+"""
+PRODUCER_OF_0_8 = """
+holder, waiter = gated.using(lock="k").enqueue_many([("holder",), ("waiter",)])
+while "holder" not in open("notes").read():
+    time.sleep(0.05)
+check.assertEqual((waiter.state(), waiter.info().lock_holder), ("available", holder.id))
+check.assertTrue(holder.cancel(stop=True))
+check.assertRaisesRegex(JobFailed, "expired", second.using(expires=0).enqueue(1).result, 120)
+while "waiter" not in open("notes").read():
+    time.sleep(0.05)
+check.assertTrue(waiter.cancel(stop=True))
+own = gated.using(timeout=0.2).enqueue("own")
+check.assertRaisesRegex(JobFailed, "timeout", own.result, 120)
+check.assertEqual([getattr(one.info(), "runs", 1) for one in (own, *map(
+    app.job, [job.id for job in app.jobs(error="declined")]))], [1, 1])
 """
 
 
@@ -89,8 +111,8 @@ class Mixes(Application):
                 self.write("notes", "")
                 server = self.serve_with(RELEASED if mix[0] else VARVE)
                 worker = self.worker("--processes", "3", env=self.environment(mix[2]))
-                subprocess.run([sys.executable, "-c", PRODUCER], env=self.environment(mix[1]),
-                               check=True, timeout=PATIENCE_S)
+                subprocess.run([sys.executable, "-c", PRODUCER + PRODUCER_OF_0_8 * (not IS_0_7)],
+                               env=self.environment(mix[1]), check=True, timeout=PATIENCE_S)
                 until(lambda: self.notes()["tick"])
                 command = [RELEASED if mix[1] else VARVE, "job"]
                 for words, shown in ((["retry", "jobs", "--error", "declined"], "retried 1 job"),
@@ -104,6 +126,27 @@ class Mixes(Application):
                 self.stop(server)
                 os.rename("jobs", f"jobs-{mix}")
 
+    def test_a_run_is_repeated_at_once_unless_its_worker_and_both_servers_are_todays(self):
+        for mix in (VARVE, False, RELEASED), (RELEASED, False, VARVE), (VARVE, True, VARVE):
+            with self.subTest(first_server_released_worker_next_server=mix):
+                self.write("notes", "")
+                server, worker = self.serve_with(mix[0]), self.worker(env=self.environment(mix[1]))
+                handle = self.shop.gated.enqueue("run")
+                until(lambda: self.notes()["run"])
+                server.kill()
+                server.wait()
+                server = self.serve_with(mix[2])
+                until(lambda: self.notes()["run"] == 2)
+                self.write("gate", "")
+                self.assertEqual(handle.result(PATIENCE_S), "run")
+                self.stop(worker)
+                self.stop(server)
+                os.remove("gate")
+                for action in "verify", "compact":
+                    subprocess.run([RELEASED, action, self.store], check=True,
+                                   stdout=subprocess.DEVNULL)
+
+    @unittest.skipUnless(IS_0_7, "later releases lack no request")
     def test_a_released_server_refuses_what_it_lacks(self):
         self.serve_with(RELEASED)
         for options in {"lock": "k"}, {"expires": 60}, {"timeout": 60}:

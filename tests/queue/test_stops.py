@@ -277,7 +277,7 @@ class InMemory(unittest.TestCase):
     def test_a_stack_that_comes_too_late_is_asked_for_again(self):
         control, child = unittest.mock.Mock(), unittest.mock.Mock(_watch.Child)
         slot = unittest.mock.Mock(is_async=False)
-        slot.seated.return_value = _watch.Seated("id", 5, 0xab)
+        slot.seated.return_value = _watch.Seated("id", 5, 0xab, -1, True)
         child.dump.side_effect = ["", 'Thread 0xab:\n  File "shop.py", line 7 in hang\n']
         watch = _watch.Watch(control)
         for _ in range(3):

@@ -15,8 +15,9 @@ from typing import Protocol
 
 _NOTE = ".varve-socket"
 _INNER_SOCKET = f"epochs/{_NOTE}"
-# Bytes of the store's directory on which a shared lock is a signal.
-_LISTENING, _WANTS_INNER_SOCKET = 2**62 + 32, 2**62 + 34
+# A shared lock on a byte from here on is a signal; see src/io/range_lock.hpp.
+_SIGNALS_BEGIN = 2**62
+_LISTENING, _WANTS_INNER_SOCKET = 32, 34  # on the store's directory
 _FLOCK = struct.Struct("hhqqi4x")
 
 Adopt = Callable[[socket.socket], None]  # hands over the socket that `greet` is to use
@@ -36,23 +37,31 @@ class Destination(Protocol):
     def reach(self, adopt: Adopt, greet: Callable[[], None], timeout: float) -> None: ...
 
 
+def _lock(descriptor: int, command: int, kind: int, signal: int,
+          length: int = 1) -> tuple[int, ...]:
+    with contextlib.suppress(OSError):  # not every file system has such locks
+        wanted = _FLOCK.pack(kind, os.SEEK_SET, _SIGNALS_BEGIN + signal, length, 0)
+        return _FLOCK.unpack(fcntl.fcntl(descriptor, command, wanted))[:4]
+    return ()
+
+
+def hold_signal(descriptor: int, signal: int) -> None:
+    """Until every copy of the descriptor is closed."""
+    _lock(descriptor, fcntl.F_OFD_SETLK, fcntl.F_RDLCK, signal)
+
+
+def release_signals(descriptor: int) -> None:
+    _lock(descriptor, fcntl.F_OFD_SETLK, fcntl.F_UNLCK, 0, 0)
+
+
 class _Directory:
     def __init__(self, path: str) -> None:
         self.descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
         weakref.finalize(self, os.close, self.descriptor)
 
-    def _lock(self, command: int, kind: int, signal: int) -> tuple[int, ...]:
-        with contextlib.suppress(OSError):  # not every file system has such locks
-            wanted = _FLOCK.pack(kind, os.SEEK_SET, signal, 1, 0)
-            return _FLOCK.unpack(fcntl.fcntl(self.descriptor, command, wanted))[:4]
-        return ()
-
-    def hold(self, signal: int) -> None:
-        self._lock(fcntl.F_OFD_SETLK, fcntl.F_RDLCK, signal)
-
     def is_held(self, signal: int) -> bool:
-        found = self._lock(fcntl.F_OFD_GETLK, fcntl.F_WRLCK, signal)
-        return found == (fcntl.F_RDLCK, os.SEEK_SET, signal, 1)
+        found = _lock(self.descriptor, fcntl.F_OFD_GETLK, fcntl.F_WRLCK, signal)
+        return found == (fcntl.F_RDLCK, os.SEEK_SET, _SIGNALS_BEGIN + signal, 1)
 
 
 class Address:
@@ -137,6 +146,6 @@ class Address:
                 if isinstance(error, socket.timeout):
                     raise problem from None
         if root and listens:
-            root.hold(_WANTS_INNER_SOCKET)
+            hold_signal(root.descriptor, _WANTS_INNER_SOCKET)
             self._asking = root
         raise problem

@@ -18,7 +18,7 @@ from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, Union, overload
 
 from ._address import Address
-from ._client import Client, Exchange, QueueError, TemporaryServer, frame
+from ._client import JOBS_PER_WRITE, Client, Exchange, QueueError, TemporaryServer, frame
 from ._commit import DeferredJob
 from ._contexts import Manager, check_factory
 from ._handle import JobHandle
@@ -47,8 +47,6 @@ _Lifespan = TypeVar("_Lifespan", bound=Callable[..., Manager])
 _Calls = Iterable[Union[tuple[Any, ...], Mapping[str, Any]]]
 _FailureHook = Callable[[CurrentJob, dict[str, Any], BaseException], object]
 _MAX_RETRIES = 65_534
-# Their replies must fit in what the server buffers, because they are read afterwards.
-_JOBS_PER_WRITE = 500
 MAX_ASYNC_JOBS = 65_535
 _JITTER = 0.1  # so that jobs which failed together do not return together
 _LIKE_ADDRESS = re.compile(r"[A-Za-z][A-Za-z+]*://.*|[\w.-]+:\d+")
@@ -71,6 +69,14 @@ def _address_of(path: _Path, socket: _Path | None,
         log.warning("the address of %s is taken for a directory; a server's address has the form "
                     "tls://HOST:PORT", path.rpartition("@")[2])
     return Address(os.path.abspath(path), os.path.abspath(socket) if socket else None)
+
+
+def _checked_hook(kind: str, hook: _FailureHook) -> _FailureHook:
+    try:
+        signature_of(hook, follow_wrapped=True).bind(None, None, None)
+    except TypeError:
+        raise TypeError(f"{kind} takes a function of (job, arguments, error)") from None
+    return hook
 
 
 def _name_of(function: Callable[..., Any]) -> str:
@@ -211,8 +217,8 @@ class Task(Generic[P, R_co]):
             return self._defer(requests)
         ids: dict[int, str] = {}
         try:
-            for first in range(0, len(requests), _JOBS_PER_WRITE):
-                replies = self._app._exchange(requests[first:first + _JOBS_PER_WRITE])
+            for first in range(0, len(requests), JOBS_PER_WRITE):
+                replies = self._app._exchange(requests[first:first + JOBS_PER_WRITE])
                 ids.update((position, reply["job_id"])
                            for position, reply in enumerate(replies, first) if "job_id" in reply)
                 for reply in replies:
@@ -354,6 +360,7 @@ class App:
         # These two describe the lifespans that this process has entered.
         self._has_async_lifespan = self._has_lost_lifespan = False
         self._failure_hooks: list[_FailureHook] = []
+        self._discard_hooks: list[_FailureHook] = []
         self._clients: dict[int, Client] = {}  # by process
         self._memory: MemoryQueue | None = None
         self._typed, self.state = typed, types.SimpleNamespace()
@@ -441,11 +448,14 @@ class App:
 
     def on_failure(self, hook: _FailureHook) -> _FailureHook:
         """Calls `hook(job, arguments, error)` when a job raises and will not be retried."""
-        try:
-            signature_of(hook, follow_wrapped=True).bind(None, None, None)
-        except TypeError:
-            raise TypeError("on_failure takes a function of (job, arguments, error)") from None
-        self._failure_hooks.append(hook)
+        self._failure_hooks.append(_checked_hook("on_failure", hook))
+        return hook
+
+    def on_discard(self, hook: _FailureHook) -> _FailureHook:
+        """Calls `hook(job, arguments, error)` when a job that has run is stored as discarded or
+        cancelled, also after a timeout or the death of its process. `error` is the exception of
+        its last run, or else a JobFailed."""
+        self._discard_hooks.append(_checked_hook("on_discard", hook))
         return hook
 
     def job(self, job_id: str) -> JobHandle[Any]:

@@ -9,6 +9,7 @@ import os
 import pathlib
 import shutil
 import socket
+import struct
 import subprocess
 import tempfile
 import threading
@@ -27,10 +28,15 @@ if TYPE_CHECKING:
 Exchange = Callable[[Sequence[bytes]], list[Message]]  # sends frames, and returns their replies
 
 RECONNECT_SECONDS = 0.02
+# Their replies must fit in what the server buffers, because they are read afterwards.
+JOBS_PER_WRITE = 500
 _RESTART_SECONDS = 0.5  # between two starts of a server
 _DENIAL_SECONDS = 0.3  # a new socket gets its mode and group within this time
 _MAX_IDLE_SECONDS = 30  # the server closes a producer's connection after twice that
 _MAX_FRAME_BYTES = 1 << 20
+_RECEIVE_BYTES = 65_536
+_DESCRIPTOR = struct.Struct("i")
+_DECODER = json.JSONDecoder()
 _MAX_SOCKET_PATH_BYTES = 107
 # Damage, wrong usage, a missing directory, something else at the path, or no permission.
 _FINAL_EXIT_CODES = (2, 3, 64, 66, 73, 77)
@@ -75,8 +81,8 @@ def frame(kind: str, **fields: object) -> bytes:
     return len(text).to_bytes(4, "big") + text
 
 
-def unframe(data: bytes) -> Message:
-    message: Message = json.loads(data[4:])
+def unframe(data: bytes | bytearray) -> Message:
+    message: Message = _DECODER.raw_decode(data[4:].decode())[0]
     return message
 
 
@@ -89,11 +95,13 @@ def accepted(reply: Message) -> Message:
 class Connection:
     """To the owner of a store. Raises OSError if there is none, or when it goes, and QueueError if
     waiting cannot help. With `slots`, it is a worker's, and gets jobs only while it sends
-    heartbeats. With `stops_jobs`, the worker can end the functions of those jobs."""
+    heartbeats. With `stops_jobs`, the worker can end the functions of those jobs. With
+    `wants_lease_lock`, `lease_lock` is the file of src/tay/queue/local_leases.hpp, if the server
+    passes one. For one thread at a time."""
 
     def __init__(self, address: Destination, timeout: float, slots: int = 0,
-                 stops_jobs: bool = False) -> None:
-        self._sending = threading.Lock()
+                 stops_jobs: bool = False, wants_lease_lock: bool = False) -> None:
+        self.lease_lock: IO[bytes] | None = None
         self._close: Callable[[], object] = lambda: None
 
         def adopt(candidate: socket.socket) -> None:
@@ -107,10 +115,14 @@ class Connection:
             self._flags = socket.MSG_NOSIGNAL if candidate.family == socket.AF_UNIX else 0
 
         def greet() -> None:
-            (reply,) = self.exchange([frame(
+            self.send([frame(
                 "hello", mode="worker" if slots else "client", runtime_id="varve.tasks",
                 max_concurrency=slots, store=address.token(), heartbeats=bool(slots),
-                process=process_name(), host=host_name(), stops_jobs=stops_jobs)])
+                process=process_name(), host=host_name(), stops_jobs=stops_jobs,
+                lease_lock=wants_lease_lock)])
+            if wants_lease_lock:
+                self._receive_lease_lock()
+            reply = self.receive()
             if reply["type"] == "error":  # the store is a copy, with the address of its original
                 raise ConnectionError(reply["error"]["message"])
             if not reply.get("serves_tasks"):
@@ -131,40 +143,47 @@ class Connection:
             except Denied as error:
                 raise QueueError(f"cannot connect: {error}", "no_listener") from None
 
+    def _receive_lease_lock(self) -> None:
+        part, attached, _, _ = self.socket.recvmsg(
+            _RECEIVE_BYTES, socket.CMSG_LEN(_DESCRIPTOR.size), socket.MSG_CMSG_CLOEXEC)
+        self.unread += part
+        for level, kind, data in attached:
+            if (level, kind, len(data)) == (socket.SOL_SOCKET, socket.SCM_RIGHTS, _DESCRIPTOR.size):
+                self.lease_lock = open(_DESCRIPTOR.unpack(data)[0], "rb", 0)
+                not_inherited.add(self.lease_lock)
+                weakref.finalize(self, self.lease_lock.close)
+
     def close(self) -> None:
-        with self._sending:  # or a heartbeat could go to the next owner of the descriptor
-            self._close()
+        if self.lease_lock is not None:  # first, so that the server finds the lease ended
+            self.lease_lock.close()
+            self.lease_lock = None
+        self._close()
 
     def send(self, frames: Sequence[bytes]) -> None:
-        with self._sending:
-            self.socket.sendall(b"".join(frames), self._flags)
+        self.socket.sendall(b"".join(frames), self._flags)
 
-    def beat(self, heartbeat: bytes) -> None:
-        """From any thread; never blocks. The kernel takes so few bytes either all or not at all."""
-        if self.takes_heartbeats and self._sending.acquire(blocking=False):
-            with contextlib.suppress(OSError):
-                self.socket.send(heartbeat, socket.MSG_NOSIGNAL | socket.MSG_DONTWAIT)
-            self._sending.release()
-
-    def receive(self) -> Message:
-        while len(self.unread) < (end := 4 + int.from_bytes(self.unread[:4], "big")):
-            if not (part := self.socket.recv(65_536)):
-                raise ConnectionError("the server closed the connection")
-            self.unread += part
-        message: Message = json.loads(self.unread[4:end].decode())
+    def take(self) -> Message | None:
+        """Removes the first message from `unread`, if that is complete."""
+        if len(self.unread) < (end := 4 + int.from_bytes(self.unread[:4], "big")):
+            return None
+        message = unframe(self.unread[:end])
         del self.unread[:end]
         return message
 
-    def peek(self) -> list[Message]:
-        """The messages that have arrived, which `receive` will still return. Never blocks."""
-        with contextlib.suppress(OSError):
-            while part := self.socket.recv(65_536, socket.MSG_DONTWAIT):
-                self.unread += part
+    def buffered(self) -> list[Message]:
+        """The complete messages in `unread`, which stay there."""
         messages, at = [], 0
         while len(self.unread) >= (end := at + 4 + int.from_bytes(self.unread[at:at + 4], "big")):
-            messages.append(json.loads(self.unread[at + 4:end].decode()))
+            messages.append(unframe(self.unread[at:end]))
             at = end
         return messages
+
+    def receive(self) -> Message:
+        while (message := self.take()) is None:
+            if not (part := self.socket.recv(_RECEIVE_BYTES)):
+                raise ConnectionError("the server closed the connection")
+            self.unread += part
+        return message
 
     def exchange(self, frames: Sequence[bytes]) -> list[Message]:
         self.send(frames)

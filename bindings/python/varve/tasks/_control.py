@@ -6,13 +6,17 @@ learns which jobs are to be stopped, and explains failures (src/tay/queue/job_at
 from __future__ import annotations
 
 import collections
+import contextlib
 import os
 import time
+from typing import IO
 
+from ._address import hold_signal, release_signals
 from ._app import App
-from ._client import Connection, QueueError, accepted, frame, host_name
+from ._client import Connection, QueueError, accepted, frame, host_name, not_inherited
 from ._log import log
 from ._process import Command
+from ._slot import Seated
 from ._terms import accepted_job
 from ._values import Message
 
@@ -32,10 +36,17 @@ class Control:
         self._explanations: collections.deque[bytes] = collections.deque(
             maxlen=_MAX_UNSENT_EXPLANATIONS)
         self.stops: set[str] = set()  # the ids of jobs, as of the last `poll`
+        self._lease_lock: IO[bytes] | None = None
+        self._timeouts: dict[Seated, bytes] = {}  # the unsent reports of `report_timeouts`
 
     def _connect(self, timeout: float) -> Connection:
         app = self._app
-        connection = Connection(app._address, timeout)
+        connection = Connection(app._address, timeout, wants_lease_lock=not app._address.is_remote)
+        if connection.lease_lock is not None and not self._timeouts:
+            if self._lease_lock is not None:
+                self._lease_lock.close()
+            self._lease_lock = open(os.dup(connection.lease_lock.fileno()), "rb", 0)
+            not_inherited.add(self._lease_lock)
         if app._address.is_remote and not connection.grants_leases:
             raise QueueError(f"the server of {app._path} is from Varve 0.6 or earlier, which "
                              "cannot serve workers on other machines; upgrade and restart it",
@@ -89,6 +100,13 @@ class Control:
 
     def poll(self, timeout: float) -> Message:
         """Returns the reply to `unclaimed`. Raises OSError or QueueError."""
+        if self._connection is not None and not self._app._address.is_remote:
+            # A worker that was paused may have missed a restart of the server altogether.
+            with contextlib.suppress(ConnectionError):
+                return self._poll(timeout)
+        return self._poll(timeout)
+
+    def _poll(self, timeout: float) -> Message:
         connection, self._connection = self._connection, None
         if connection is None:
             connection = self._connect(timeout)
@@ -96,8 +114,12 @@ class Control:
                 if (answer := connection.exchange([self._declaration(False)])[0]).get("error"):
                     log.error("the schedules were refused: %s", answer["error"]["message"])
         connection.socket.settimeout(timeout)
-        *_, reply = connection.exchange([*self._explanations, frame("unclaimed")])
+        *_, reply = connection.exchange([*self._timeouts.values(), *self._explanations,
+                                         frame("unclaimed")])
         self._explanations.clear()
+        if self._timeouts and self._lease_lock is not None:
+            release_signals(self._lease_lock.fileno())
+        self._timeouts.clear()
         self._connection, self.stops = connection, set(reply.get("stops", ()))
         return reply
 
@@ -106,8 +128,20 @@ class Control:
         self._explanations.append(frame("explain", job_id=job_id, attempted_at=started_at,
                                         cause=cause, stack=stack))
 
+    def report_timeouts(self, lease: int, runs: list[Seated]) -> None:
+        """Before their process is killed. Its local lease lasts until the next `poll`, because a
+        server that has not seen the runs start would take them for interrupted, and repeat them."""
+        if not lease or not runs or self._lease_lock is None:
+            return
+        hold_signal(self._lease_lock.fileno(), lease)
+        for run in runs:
+            terms = {"retry_in_ms": run.retry_in_ms if run.retry_in_ms >= 0 else None,
+                     "last": run.is_last}
+            self._timeouts[run] = frame("explain", job_id=run.job_id, attempted_at=run.started_at,
+                                        cause="", stack="", timed_out=terms)
+
     def has_news(self) -> bool:
-        return bool(self._explanations) and self.is_connected()
+        return bool(self._explanations or self._timeouts) and self.is_connected()
 
     def leave(self, is_replaced: bool) -> None:
         """A worker that is replaced keeps its schedules until its successor declares them."""

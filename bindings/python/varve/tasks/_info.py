@@ -34,7 +34,9 @@ class JobInfo:
     are the stored JSON. `error` and `traceback` describe the last failure, and are empty without
     one. `progress` is None unless the job is running and has reported some. `attempts` has the
     current run, and up to ten earlier ones if any has failed or was cancelled, the oldest first.
-    `lock_holder` is the id of the job that holds this job's `lock` now."""
+    `lock_holder` is the id of the job that holds this job's `lock` now. `runs` is how often the
+    function has been started. `attempt` is the format's count, which includes the attempts that a
+    job has forfeited by giving up or expiring, and omits postponed and interrupted runs."""
 
     id: str
     task: str
@@ -55,6 +57,15 @@ class JobInfo:
     lock: str | None = None
     lock_holder: str | None = None
     expires_at: int | None = None
+    runs: int = 0
+
+
+def real_attempt(job: Message) -> int:
+    """The job's `attempt`, without those that it has forfeited."""
+    if "runs" not in job and job.get("state") == "discarded":  # from a server of an earlier release
+        was_late = job.get("expires_at") is not None
+        return 0 if was_late else int(job.get("last_error", {}).get("attempt", job["attempt"]))
+    return int(job.get("attempt", 0) - job.get("forfeited_attempts", 0))
 
 
 def job_info(job: Message) -> JobInfo:
@@ -66,7 +77,8 @@ def job_info(job: Message) -> JobInfo:
         progress and Progress(progress["done"], progress["total"], progress["message"]),
         tuple(Attempt(one["attempt"], one["worker"], one["started_at"], one["ended_at"],
                       one["error"], one["traceback"]) for one in job.get("attempts", ())),
-        job.get("lock"), job.get("lock_holder"), job.get("expires_at"))
+        job.get("lock"), job.get("lock_holder"), job.get("expires_at"),
+        job.get("runs", real_attempt(job)))
 
 
 def _names(what: str, given: str | Iterable[str] | None) -> list[str] | None:

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import contextlib
 import mmap
-import socket
 import time
 from typing import Any, NamedTuple
 
 from ._calls import Call
+from ._link import Link
 from ._log import log
 from ._run import Outcome
 from ._values import Message
@@ -40,7 +40,7 @@ class Leftovers:
         self._runs: list[_Run] = []
         # The earliest of all runs; 0 without one.
         self._hang_at, self._overdue_at = shared_numbers(1), shared_numbers(1)
-        self._kept: list[socket.socket] = []
+        self._kept: list[contextlib.ExitStack] = []
 
     def __bool__(self) -> bool:
         return bool(self._hang_at[0])
@@ -89,12 +89,11 @@ class Leftovers:
         self.keep_only(rest)
         # A server that is to stop would wait for the runs of these connections.
         while self._kept and not any(run.release for run in rest):
-            with self._kept.pop() as kept, contextlib.suppress(OSError):
-                kept.shutdown(socket.SHUT_RDWR)  # a task's process may have inherited it
+            self._kept.pop().close()
         return reports
 
-    def keep_open(self, connection: socket.socket) -> None:
+    def keep_open(self, link: Link) -> None:
         """For a slot that leaves: the server holds the jobs until `releases` finds that their
         calls have ended, or the process ends."""
         if any(run.release for run in self._runs):
-            self._kept.append(connection.dup())
+            self._kept.append(link.keep_open())

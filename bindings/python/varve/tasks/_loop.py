@@ -2,18 +2,18 @@
 """The slot that runs many async jobs at once, on the event loop of its process.
 
 The slot's thread connects, and then waits while a _Session serves the connection on the loop. As
-in a thread, a job outlives a lost connection to a local server, and keeps its seat until it
+in a thread, a job outlives the end of its link to a local server, and keeps its seat until it
 ends."""
 from __future__ import annotations
 
 import asyncio
 import collections
 import contextlib
-import json
 import time
 
-from ._client import RECONNECT_SECONDS, Connection, accepted
+from ._client import RECONNECT_SECONDS, accepted
 from ._leftovers import shared_numbers
+from ._link import Link
 from ._run import LoopRunner, arun
 from ._slot import BEAT_SECONDS, CLEANUP_SECONDS, GRACE_SECONDS, Crew, Slot
 from ._values import Message
@@ -22,11 +22,10 @@ BLOCKED_SECONDS = 5  # a loop that has not turned for so long is reported
 
 
 class _Session:
-    """One connection of a LoopSlot. Everything here runs on the loop."""
+    """One link of a LoopSlot. Everything here runs on the loop."""
 
-    def __init__(self, slot: LoopSlot, connection: Connection,
-                 writer: asyncio.StreamWriter) -> None:
-        self._slot, self._connection, self._writer = slot, connection, writer
+    def __init__(self, slot: LoopSlot, link: Link) -> None:
+        self._slot, self._link = slot, link
         self._loop = asyncio.get_running_loop()
         # For each request that has no reply yet; None if nobody awaits it.
         self._replies: collections.deque[asyncio.Future[Message] | None] = collections.deque()
@@ -34,13 +33,16 @@ class _Session:
         self._stopped: set[str] = set()  # those of them that are to be stopped
         self._jobs: set[asyncio.Task[None]] = set()
         self._stop: asyncio.Future[None] = self._loop.create_future()  # cancelled to end it
-        self._leaving = False
+        self._leaving = self._has_ended = False
+        self._wakeup = asyncio.Event()  # for the reader
 
     def _send(self, *frames: bytes) -> None:
-        if self._writer.is_closing():
+        if self._has_ended:
             raise ConnectionError("the server closed the connection")
-        self._writer.write(b"".join(frames))
+        self._link.send(frames, waits=False)
         self._replies.extend([None] * len(frames))
+        if self._link.has_unsent():
+            self._wakeup.set()
 
     async def _ask(self, *frames: bytes) -> Message:
         """Returns the last reply."""
@@ -68,11 +70,12 @@ class _Session:
         reports = slot.end_reports(seat, order, outcome)
         if order["execution_id"] in self._stopped:
             slot.leftovers.stop(order["execution_id"])
+        slot.crew.deadlines[seat] = 0  # the wait for a server is not the job's time
         reply = await self._ask(*reports)
         if reply["type"] == "jobs":
-            while ask := slot.repeated_ask(seat, reply["jobs"]):
+            while slot.must_ask_again(seat, reply["jobs"]):
                 await asyncio.sleep(GRACE_SECONDS)
-                reply = await self._ask(ask)
+                reply = await self._ask(slot.crew.announcer.question(seat))
             await asyncio.to_thread(slot.announce, seat, reply["jobs"], outcome.error)
 
     async def _execute(self, order: Message) -> None:
@@ -82,7 +85,7 @@ class _Session:
         async with slot.starting:
             seat = await slot.free_seats.get()
             with contextlib.closing(slot.crew.turn(slot, seat, order["alone"], seconds)) as pauses:
-                while not self._writer.is_closing() and (pause := next(pauses, None)):
+                while not self._has_ended and (pause := next(pauses, None)):
                     await asyncio.sleep(pause)
         try:
             with contextlib.suppress(ConnectionError):
@@ -95,8 +98,9 @@ class _Session:
 
     async def _answer(self, offer: Message) -> None:
         answer = await asyncio.to_thread(self._slot.answer, offer)  # an import may block
-        if not self._leaving and not self._writer.is_closing():
-            self._send(answer)
+        if not self._leaving:
+            with contextlib.suppress(ConnectionError):
+                self._send(answer)
 
     def _revoke(self, execution_id: str) -> None:
         if (revoked := self._revoked.get(execution_id)) and not revoked.done():
@@ -109,11 +113,32 @@ class _Session:
             if execution_id in self._revoked:
                 self._stopped.add(execution_id)
 
-    async def _read(self, reader: asyncio.StreamReader) -> None:
+    async def _await_socket(self) -> None:
+        descriptor = self._link.connection.socket.fileno()
+        self._wakeup.clear()
+        self._loop.add_reader(descriptor, self._wakeup.set)
+        if has_unsent := self._link.has_unsent():
+            self._loop.add_writer(descriptor, self._wakeup.set)
+        try:
+            await self._wakeup.wait()
+        finally:
+            self._loop.remove_reader(descriptor)
+            if has_unsent:
+                self._loop.remove_writer(descriptor)
+
+    async def _receive(self) -> Message:
+        while (message := self._link.poll()) is None:
+            if self._link.is_broken:
+                await asyncio.to_thread(self._link.reconnect)
+            self._link.tend()
+            if not self._link.is_broken:
+                await self._await_socket()
+        return message
+
+    async def _read(self) -> None:
         try:
             while True:
-                size = int.from_bytes(await reader.readexactly(4), "big")
-                message = accepted(json.loads(await reader.readexactly(size)))
+                message = accepted(await self._receive())
                 if message["type"] in ("execute", "offer_tasks"):
                     handle = self._execute if message["type"] == "execute" else self._answer
                     job = self._loop.create_task(handle(message))
@@ -124,11 +149,11 @@ class _Session:
                     self._take_cancellation(message)
                 elif reply := self._replies.popleft():
                     reply.set_result(message)
-        except (OSError, EOFError):
+        except OSError:
             pass
         finally:
-            self._writer.transport.abort()
-            if self._slot.is_leased:  # then the lease has ended
+            self._has_ended = True
+            if self._slot.is_remote:  # then the lease has ended
                 for execution_id in self._revoked:
                     self._revoke(execution_id)
             for reply in filter(None, self._replies):
@@ -136,17 +161,18 @@ class _Session:
 
     async def _tend(self) -> None:
         """Sends the heartbeats from the loop, so that a blocked loop gets no jobs."""
-        while not self._writer.is_closing():
-            if self._connection.takes_heartbeats:
-                self._writer.write(b"".join(self._slot.heartbeats()))
+        while not self._has_ended:
+            self._link.beat(self._slot.heartbeats)
+            self._wakeup.set()  # so that the link can give up on a frozen server
             if self._slot.leftovers and (releases := self._slot.leftovers.releases()):
-                self._send(*releases)
+                with contextlib.suppress(ConnectionError):
+                    self._send(*releases)
             if self._slot.retires[0]:
                 self._stop.cancel()
             await asyncio.sleep(BEAT_SECONDS)
 
-    async def serve(self, reader: asyncio.StreamReader) -> None:
-        reading = self._loop.create_task(self._read(reader))
+    async def serve(self) -> None:
+        reading = self._loop.create_task(self._read())
         tending = self._loop.create_task(self._tend())
         self._loop.add_reader(self._slot.crew.stop_reader, self._stop.cancel)
         await asyncio.wait([reading, self._stop], return_when=asyncio.FIRST_COMPLETED)
@@ -156,10 +182,11 @@ class _Session:
             await self._ask(self._slot.withdrawal())
             await asyncio.gather(*self._jobs)
             self._send(*self._slot.leftovers.releases())
-            self._slot.leftovers.keep_open(self._connection.socket)
+            self._slot.leftovers.keep_open(self._link)
         tending.cancel()
-        self._writer.close()
-        await reading
+        reading.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            await reading
 
 
 class LoopSlot(Slot):
@@ -199,16 +226,11 @@ class LoopSlot(Slot):
             self.free_seats.put_nowait(seat)
         self._note_turn()
 
-    async def _run_session(self, connection: Connection) -> None:
-        reader = asyncio.StreamReader()
-        reader.feed_data(bytes(connection.unread))
-        loop, protocol = asyncio.get_running_loop(), asyncio.StreamReaderProtocol(reader)
-        transport, _ = await loop.create_unix_connection(lambda: protocol, sock=connection.socket)
-        writer = asyncio.StreamWriter(transport, protocol, reader, loop)
-        await _Session(self, connection, writer).serve(reader)
+    async def _run_session(self, link: Link) -> None:
+        await _Session(self, link).serve()
 
-    def _serve(self, connection: Connection) -> None:
-        self._complete(self._run_session(connection))
+    def _serve(self, link: Link) -> None:
+        self._complete(self._run_session(link))
 
     def run(self) -> None:
         self._complete(self._prepare())

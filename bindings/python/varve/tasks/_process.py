@@ -172,20 +172,43 @@ class Life:
         os._exit(0)
 
 
-class _Lifeline:
-    """Has the kernel kill a child's process group when the worker dies. The child's own watch needs
-    the GIL, which a job could hold until its lease has ended and it runs elsewhere too."""
+class _Lifelines:
+    """Has the kernel kill a child's process group at the moment when the worker or the child dies.
+    A thread would be too late: a job can hold the GIL, and the server gives a dead process's job to
+    another at once.
+
+    Each of the two alone holds the writing end of a pipe, whose closing sends the signal. Both hold
+    the reading ends, because the signal needs one that is still open."""
 
     def __init__(self) -> None:
-        reader, writer = os.pipe()
-        self.childs_end, self._workers_end = open(reader, "rb", 0), open(writer, "wb", 0)
+        (first, workers), (second, childs) = os.pipe(), os.pipe()
+        self._readers = [open(first, "rb", 0), open(second, "rb", 0)]
+        self._workers_end, self._childs_end = open(workers, "wb", 0), open(childs, "wb", 0)
         not_inherited.add(self._workers_end)
 
-    def attach(self) -> None:
-        """In the child."""
-        fcntl.fcntl(self.childs_end, fcntl.F_SETOWN, -os.getpgrp())
-        fcntl.fcntl(self.childs_end, fcntl.F_SETSIG, signal.SIGKILL)
-        fcntl.fcntl(self.childs_end, fcntl.F_SETFL, os.O_ASYNC)
+    def attach_worker(self) -> None:
+        """After the fork."""
+        self._childs_end.close()
+        not_inherited.update(self._readers)
+
+    def attach_child(self) -> None:
+        """Once it leads its group."""
+        not_inherited.update([*self._readers, self._childs_end])
+        for reader in self._readers:
+            fcntl.fcntl(reader, fcntl.F_SETOWN, -os.getpgrp())
+            fcntl.fcntl(reader, fcntl.F_SETSIG, signal.SIGKILL)
+            fcntl.fcntl(reader, fcntl.F_SETFL, os.O_ASYNC)
+
+    def detach_child(self) -> None:
+        """Before its orderly exit, which spares the group."""
+        for reader in self._readers:
+            fcntl.fcntl(reader, fcntl.F_SETFL, 0)
+
+    def close(self) -> None:
+        """In the worker, after the child's end. The first step kills the group if a copy of the
+        child, forked by C code, has kept the other pipe open."""
+        for end in self._workers_end, *self._readers:
+            end.close()
 
 
 class Child:
@@ -196,7 +219,7 @@ class Child:
         self._began, self._ended = shared_numbers(1), shared_numbers(1)  # 1 once it has
         self._killed_because, self._was_reported = "", False
         self._kill_level = logging.ERROR
-        self._lifeline = _Lifeline() if slot.is_leased else None
+        self._lifelines = _Lifelines()
         reader, writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         self._dumps, self._childs_dumps = open(reader, "rb", 0), open(writer, "wb", 0)
         not_inherited.add(self._dumps)
@@ -212,8 +235,7 @@ class Child:
         finally:
             signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
         self._childs_dumps.close()
-        if self._lifeline is not None:
-            self._lifeline.childs_end.close()
+        self._lifelines.attach_worker()
 
     def has_begun(self) -> bool:
         return bool(self._began[0])
@@ -262,12 +284,17 @@ class Child:
         code = self._process.exitcode
         return "" if code is None or self._killed_because else _describe_exit(code)
 
+    def has_crashed(self) -> bool:
+        """Or was killed, before its slot had ended."""
+        return not self.is_alive() and self.has_begun() and not self._ended[0]
+
     def is_alive(self) -> bool:
         """Logs the end of the process, unless it followed the worker's stop."""
         if (code := self._process.exitcode) is None:
             return True
         if not self._was_reported:
             self._dumps.close()
+            self._lifelines.close()
             self._was_reported, pid, jobs = True, self._process.pid, self._slot.describe_jobs()
             is_stopping = self._slot.crew.stops_within(0)
             if self._killed_because:
@@ -309,8 +336,7 @@ class Child:
         # multiprocessing has made this process's method the default, also for the tasks' own.
         multiprocessing.set_start_method(start_method, force=True)
         os.setpgid(0, 0)  # so that a timeout also stops the programs that the task has started
-        if self._lifeline is not None:
-            self._lifeline.attach()
+        self._lifelines.attach_child()
         for number in SIGNALS:  # systemd signals every process of a service
             signal.signal(number, lambda *_: None)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
@@ -333,3 +359,5 @@ class Child:
             # In Python's own order: this tells process pools to end, and a handler joins them.
             vars(threading)["_shutdown"]()
             life.run_exit_handlers()
+            if self._ended[0]:
+                self._lifelines.detach_child()

@@ -2,7 +2,7 @@
 """What stands between the slots of a remote worker and their server.
 
 The slots connect to the Relay as they would to a local server. It runs in the worker's own process,
-so with --processes no job can keep it from renewing. Each connection gets a lease (_lease.py) and a
+so with --processes no job can keep it from renewing. Each connection gets a TimedLease and a
 thread, which reconnects as often as it takes. A slot thus loses its connection only with its lease.
 One more thread, which never waits for the network, stops the jobs of the leases that end."""
 from __future__ import annotations
@@ -19,9 +19,9 @@ from collections.abc import Callable, Sequence
 
 from ._address import Adopt
 from ._client import not_inherited
-from ._lease import Lease
 from ._log import log
 from ._slot import Slot
+from ._timed_lease import TimedLease
 from ._tls import TlsAddress
 
 _TICK_SECONDS = 0.05  # a quarter of the time in which the shortest lease must stop its jobs
@@ -36,7 +36,7 @@ class _Link:
 
     def __init__(self, slot: Slot, local: socket.socket, address: TlsAddress) -> None:
         self.slot, self._local, self._address = slot, local, address
-        self.lease = Lease(slot.crew.app._lease_seconds)
+        self.lease = TimedLease(slot.crew.app._lease_seconds)
         self.has_ended = self._has_named_losses = False
         self._closing = threading.Lock()  # or `_shut` could reach the next owner of the descriptor
         not_inherited.add(local)
@@ -50,7 +50,7 @@ class _Link:
 
     def name_losses(self) -> None:
         """Logs, once, the runs whose results the server has not accepted."""
-        jobs = [run.claim["job_id"] for run in list(self.lease.runs.values())]
+        jobs = [run.order["job_id"] for run in list(self.lease.runs.values())]
         if jobs and not self.lease.is_finished and not self._has_named_losses:
             self._has_named_losses = True
             log.error("the server was not reached within the lease, so these jobs count as "

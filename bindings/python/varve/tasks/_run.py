@@ -15,19 +15,22 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ._calls import Call, Calls, current_calls
 from ._contexts import Bridge, Manager, is_async
+from ._handle import failure_of
+from ._info import real_attempt
 from ._log import log
 from ._progress import Reporter, current_reporter
 from ._traces import MAX_ERROR_BYTES, traceback_text
 from ._values import Duration, Message, check_json, encode, milliseconds
 
 if TYPE_CHECKING:
-    from ._app import Task
+    from ._app import App, Task
 
 _MAX_RESULT_BYTES = 512 << 10  # the server's limit
 # After a shorter run, looking for a cancellation would cost much and find little.
 _BRIEF_RUN_SECONDS = 0.02
 _INTERRUPTED_DELAY_MS = 3000  # by then the other slots of the stopping worker have withdrawn
 _CLOCK_SLACK_SECONDS = 0.02  # by which the server's timeout may precede the worker's
+_TIMED_OUT = "the run exceeded its timeout"  # as the server says it
 # asyncio has no type for these errors. The text decides only whether advice is added.
 _OTHER_LOOP = re.compile(r"(attached|bound) to a different (event )?loop|Event loop is closed")
 _ONE_LOOP_ADVICE = ("to share connections between async jobs, run them on one event loop: start "
@@ -115,7 +118,13 @@ class Runner:
 
     async def complete(self, awaitable: Awaitable[Any], seconds: float) -> Any:
         assert self.block is not None
-        return self.block(asyncio.wait_for(awaitable, seconds))
+        deadline = time.monotonic() + seconds
+        try:
+            return self.block(asyncio.wait_for(awaitable, seconds))
+        except asyncio.TimeoutError as error:
+            if not error.args and time.monotonic() >= deadline - _CLOCK_SLACK_SECONDS:
+                error.args = (_TIMED_OUT,)
+            raise
 
     async def call_hook(self, hook: Callable[[], Any], seconds: float) -> None:
         if inspect.isawaitable(called := hook()):
@@ -153,8 +162,7 @@ class LoopRunner(Runner):
         except asyncio.CancelledError as error:
             if not was_running:
                 raise
-            raise (asyncio.TimeoutError("the run exceeded its timeout") if is_late
-                   else Cancelled()) from error
+            raise (asyncio.TimeoutError(_TIMED_OUT) if is_late else Cancelled()) from error
         except KeyboardInterrupt as error:  # it ends a thread, but must not end the other jobs
             raise RuntimeError("the task raised KeyboardInterrupt") from error
 
@@ -200,9 +208,32 @@ async def _fail(task: Task[Any, Any], job: CurrentJob, arguments: Message, runne
     return Outcome("failed", {"error": described, "last": last}, error)
 
 
+def call_discard_hooks(app: App, job: Message, error: BaseException | None,
+                       complete: Callable[[Any], Any], seconds: float) -> None:
+    """`job` has ended, and is as the server describes it. `error` is what its last run raised.
+    `complete` runs a coroutine, and an async hook may take `seconds`."""
+    if job["state"] == "completed" or not app._discard_hooks:
+        return
+    current = CurrentJob(job["id"], job["queue"], real_attempt(job), job["inserted_at"], False,
+                         job["task"], job["max_attempts"])
+    token = _current.set(current)
+    for hook in app._discard_hooks:
+        try:
+            if inspect.isawaitable(called := hook(current, job["args"], error or failure_of(job))):
+                complete(asyncio.wait_for(called, seconds))
+        except (Exception, SystemExit, asyncio.CancelledError):
+            log.exception("an on_discard hook failed for job %s (%s)", job["id"], job["task"])
+    _current.reset(token)
+
+
 def _postpone(delay_ms: int) -> Outcome:
     wait = max(delay_ms, 1)  # the server distinguishes runs by their start times
     return Outcome("failed", {"keep_attempt": True, "last": False, "retry_in_ms": wait})
+
+
+def _skipped(outcome: Outcome) -> Outcome:
+    """Says that the function was not called, so that this does not count among the job's runs."""
+    return outcome._replace(report={**outcome.report, "skipped": True})
 
 
 def run(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner: Runner,
@@ -277,12 +308,14 @@ async def arun(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner
 async def _outcome(task: Task[Any, Any], job: CurrentJob, arguments: Message,
                    runner: Runner) -> Outcome:
     attempt = _Attempt(task, arguments)
+    is_refused = task._at_most_once and (job.interrupted or job.attempt > 1)
     try:
-        if task._at_most_once and (job.interrupted or job.attempt > 1):
-            raise GiveUp("an earlier run was cut off and may have done its work, or still be doing "
-                         "it; restart the workers, check that, and retry the job if it has not")
+        if is_refused:
+            raise GiveUp("an earlier run was cut off and may have done its work; make sure "
+                         "that its process has ended, check the work, and retry the job if it is "
+                         "not done")
         if task._app._has_lost_lifespan:  # the job was already on its way
-            return _postpone(_INTERRUPTED_DELAY_MS)
+            return _skipped(_postpone(_INTERRUPTED_DELAY_MS))
         await attempt.run(task._app._contexts, runner)
     except RetryLater as later:
         log.info("job %s (%s) runs again in %g s", job.id, task.name, later.delay_ms / 1000)
@@ -298,9 +331,10 @@ async def _outcome(task: Task[Any, Any], job: CurrentJob, arguments: Message,
             log.warning("job %s (%s) failed after Ctrl-C, which also reached the programs that it "
                         "ran; it runs again without using an attempt", job.id, task.name)
             return _postpone(_INTERRUPTED_DELAY_MS)
-        return await _fail(task, job, arguments, runner, error,
-                           gives_up or job.attempt >= job.max_attempts,
-                           attempt.variables or contextvars.copy_context())
+        failure = await _fail(task, job, arguments, runner, error,
+                              gives_up or job.attempt >= job.max_attempts,
+                              attempt.variables or contextvars.copy_context())
+        return _skipped(failure) if is_refused else failure
     if (seconds := time.monotonic() - attempt.began) > _BRIEF_RUN_SECONDS and job.cancelled:
         log.info("job %s (%s) was cancelled, and returned after %.3f s; its result is ignored",
                  job.id, task.name, seconds)

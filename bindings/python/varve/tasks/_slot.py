@@ -24,14 +24,15 @@ import struct
 import threading
 import time
 from collections.abc import Callable, Generator, Iterator, Sequence
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple
 
 from ._address import Destination
+from ._announcer import Announcer, Framework
 from ._app import App, Task
 from ._calls import SharedLoop, new_loop
 from ._client import RECONNECT_SECONDS, Connection, QueueError, accepted, frame
-from ._info import ENDED
 from ._leftovers import Leftovers, shared_numbers
+from ._link import Link
 from ._log import log
 from ._offspring import Offspring
 from ._progress import Reporter
@@ -42,11 +43,9 @@ GRACE_SECONDS = 0.5  # in which a slot can report a run that has just timed out
 CLEANUP_SECONDS = 5  # in which an async function can handle its cancellation
 BEAT_SECONDS = 0.5  # the server takes a slot for frozen after four times as long
 _LEFTOVER_POLL_SECONDS = 0.1
-_ANNOUNCE_SECONDS = 60  # the timeout of Framework.announce_end
 _SIGNAL_SECONDS = 2  # by which the main thread may see Ctrl-C later than a task's program does
-_RUN = struct.Struct("32sd")  # a job's id, and milliseconds since 1970 at the start of its run
 _LABEL = struct.Struct("256s")  # a job's id and task, for the log
-_SEATED = struct.Struct("32sQQ")  # see Seated
+_SEATED = struct.Struct("32sQQq?")  # see Seated
 _MAX_NAMED_JOBS = 10
 _HEARTBEAT = frame("heartbeat")
 
@@ -65,41 +64,30 @@ class Seated(NamedTuple):
     job_id: str
     started_at: int  # as the server has it
     thread: int
+    retry_in_ms: int  # these two as in its `started`; -1 for the queue's backoff
+    is_last: bool
 
 
 class _Revocation:
     """Finds the server's `cancel_execution` while the slot's thread is inside the job, and so does
     not read the connection. Thread-safe."""
 
-    def __init__(self, connection: Connection, execution_id: str) -> None:
-        self._connection: Connection | None = connection
+    def __init__(self, link: Link, execution_id: str) -> None:
+        self._link: Link | None = link
         self._execution_id, self._has_come = execution_id, False
         self._lock = threading.RLock()  # a signal handler may ask too
 
     def has_come(self) -> bool:
         with self._lock:
-            if self._connection is not None and not self._has_come:
+            if self._link is not None and not self._has_come:
                 self._has_come = any(
                     one["type"] == "cancel_execution" and one["execution_id"] == self._execution_id
-                    for one in self._connection.peek())
+                    for one in self._link.peek())
             return self._has_come
 
     def close(self) -> None:
         with self._lock:
-            self._connection = None
-
-
-class Framework(Protocol):
-    """Has tasks that are imported by name, when their first job waits."""
-
-    def find_task(self, path: str) -> Task[Any, Any]:
-        """Imports nothing."""
-
-    def import_task(self, path: str) -> bool:
-        """Returns whether the task is async."""
-
-    def announce_end(self, job: Message, error: BaseException | None) -> None:
-        """`job` has ended, and is as the server describes it."""
+            self._link = None
 
 
 class Crew:
@@ -115,11 +103,11 @@ class Crew:
         self._job_numbers = itertools.count(1)
         # When each seat's run times out, by time.monotonic(); 0 while the seat is free.
         self.deadlines = shared_numbers(seats)
-        self.unannounced = mmap.mmap(-1, _RUN.size * seats)
+        self.announcer = Announcer(app, framework, self.deadlines)
         self.labels = mmap.mmap(-1, _LABEL.size * seats)
         self.seated = mmap.mmap(-1, _SEATED.size * seats)
         self.stop_reader, self.stop_writer = os.pipe()  # readable once the worker is to stop
-        self.got_ctrl_c = False
+        self.was_signalled = self.got_ctrl_c = False  # only in the worker's own process
         self.missing: set[str] = set()  # the tasks whose failed import was logged
         self._turn = threading.Lock()  # of the slot that starts a job next
         self._alone = False  # the job that started last must have no company
@@ -136,6 +124,11 @@ class Crew:
 
     def stops_within(self, seconds: float) -> bool:
         return self.wait(seconds)[0]
+
+    def is_exiting(self) -> bool:
+        """False for a worker with threads that stops only to replace itself."""
+        is_replaced = self.retirement and not self.in_processes and not self.was_signalled
+        return not is_replaced and self.stops_within(0)
 
     def retire(self, reason: Retirement) -> None:
         """From any thread: the calling process takes no further job, and is replaced."""
@@ -191,7 +184,7 @@ class Slot:
         self.deadlines = crew.deadlines[seats.start:seats.stop]
         self._tasks: list[str] = []  # those that the current connection has registered
         self._own_loop: asyncio.AbstractEventLoop | None = None
-        self._connection: Connection | None = None  # while it needs start_heartbeats()
+        self._link: Link | None = None  # while it needs start_heartbeats()
         self.leftovers = Leftovers()
         # The jobs of a thread or of a loop share their process, and so its children.
         self.offspring = Offspring() if crew.in_processes and not self.is_async else None
@@ -203,9 +196,13 @@ class Slot:
         # By time.monotonic(), while a job waits because one must run alone; else 0.
         self.kept_waiting_since = shared_numbers(1)
         self.address: Destination = crew.app._address  # on another machine, that of the Relay
-        self.is_leased = crew.app._address.is_remote
-        self.lease_until = shared_numbers(1)  # by time.monotonic(); 0 without a lease
-        self._revocation: concurrent.futures.Future[None] | None = None  # of the latest leased run
+        self.is_remote = crew.app._address.is_remote
+        self.lease_until = shared_numbers(1)  # by time.monotonic(); 0 without a timed lease
+        self.local_lease = memoryview(mmap.mmap(-1, 8)).cast("Q")  # its id; 0 without one
+        self.awaits_server = shared_numbers(1)  # 1 while results wait for one
+        # By time.monotonic(): how long a stopping worker's slot tries to announce earlier runs.
+        self.announces_until = 0.0
+        self._revocation: concurrent.futures.Future[None] | None = None  # of the latest remote run
 
     def revoke(self) -> None:
         """From another thread of its process, which has closed the slot's connection."""
@@ -225,16 +222,15 @@ class Slot:
         return (text.decode(errors="replace") or "no job") + f" and {more} more" * (more > 0)
 
     def seated(self, seat: int) -> Seated | None:
-        job_id, started_at, thread = _SEATED.unpack_from(self.crew.seated, seat * _SEATED.size)
-        is_taken = thread and self.crew.deadlines[seat]
-        return Seated(job_id.decode(), started_at, thread) if is_taken else None
+        job_id, *rest = _SEATED.unpack_from(self.crew.seated, seat * _SEATED.size)
+        run = Seated(job_id.decode(), *rest)
+        return run if run.thread and self.crew.deadlines[seat] else None
 
     def vacate(self, seat: int) -> None:
-        _SEATED.pack_into(self.crew.seated, seat * _SEATED.size, b"", 0, 0)
+        _SEATED.pack_into(self.crew.seated, seat * _SEATED.size, b"", 0, 0, 0, False)
 
     def owes_announcements(self) -> bool:
-        return any(_RUN.unpack_from(self.crew.unannounced, seat * _RUN.size)[1]
-                   for seat in self.seats)
+        return any(map(self.crew.announcer.owes, self.seats))
 
     def _free_seats(self) -> None:
         for seat in self.seats:
@@ -248,7 +244,8 @@ class Slot:
         for seat in self.seats:
             self.vacate(seat)
         self.leftovers.keep_only([])
-        self.kept_waiting_since[0] = self.lease_until[0] = 0
+        self.kept_waiting_since[0] = self.lease_until[0] = self.awaits_server[0] = 0
+        self.local_lease[0] = 0
 
     def _takes(self, is_async: bool) -> bool:
         return self.is_async == (is_async and bool(self.crew.app._async_jobs))
@@ -290,16 +287,16 @@ class Slot:
 
     def start_report(self, seat: int, order: Message, task: Task[Any, Any]) -> bytes:
         self.crew.count_job()
+        terms = task._terms(order["attempt"])
         _SEATED.pack_into(self.crew.seated, seat * _SEATED.size, order["job_id"].encode(),
-                          order.get("started_at", 0), threading.get_ident())
+                          order.get("started_at", 0), threading.get_ident(),
+                          -1 if terms["retry_in_ms"] is None else terms["retry_in_ms"],
+                          terms["last"])
         if self.crew.in_processes:
             _LABEL.pack_into(self.crew.labels, seat * _LABEL.size,
                              f"job {order['job_id']} ({task.name})".encode())
-        if self.crew.framework is not None:
-            # Another machine's clock cannot be compared with the server's.
-            _RUN.pack_into(self.crew.unannounced, seat * _RUN.size, order["job_id"].encode(),
-                           order.get("attempted_at") or time.time() * 1000)
-        return _report("started", order, task._terms(order["attempt"]))
+        self.crew.announcer.expect(seat, order)
+        return _report("started", order, terms)
 
     @contextlib.contextmanager
     def reporting(self, order: Message) -> Iterator[Reporter]:
@@ -319,7 +316,8 @@ class Slot:
     def end_reports(self, seat: int, order: Message, outcome: Outcome) -> list[bytes]:
         """Only the server knows whether the report ends the job, and how. It holds the job until
         the report, so the reply to `jobs` shows the effect of this run and of no other."""
-        asks = [frame("jobs", job_id=order["job_id"])] if self.crew.framework else []
+        announcer = self.crew.announcer
+        asks = [announcer.question(seat)] if announcer.owes(seat) else []
         report = outcome.report
         self.vacate(seat)
         if outcome.calls:
@@ -328,36 +326,25 @@ class Slot:
             report = {**report, "lingers": release is not None}
         return [_report(outcome.kind, order, report), *asks]
 
-    def repeated_ask(self, seat: int, jobs: list[Message]) -> bytes | None:
-        """The request to send after a pause if the server has not yet stored the end of the seat's
-        run, as on a full disk."""
-        _, began = _RUN.unpack_from(self.crew.unannounced, seat * _RUN.size)
-        if (not jobs or jobs[0]["state"] != "executing" or jobs[0]["attempted_at"] > began
-                or self.crew.stops_within(0)):
-            return None
-        self.crew.deadlines[seat] = 0
-        return frame("jobs", job_id=jobs[0]["id"])
+    def must_ask_again(self, seat: int, jobs: list[Message]) -> bool:
+        """After a pause, because the server has not yet stored the end of the seat's run."""
+        return self.crew.announcer.is_too_early(seat, jobs) and not self._has_time_run_out()
+
+    def _has_time_run_out(self) -> bool:
+        return self.crew.stops_within(0) and time.monotonic() >= self.announces_until
 
     def announce(self, seat: int, jobs: list[Message], error: BaseException | None) -> None:
-        assert self.crew.framework is not None
-        _RUN.pack_into(self.crew.unannounced, seat * _RUN.size, b"", 0)
-        if jobs and jobs[0]["state"] in ENDED:
-            self.crew.deadlines[seat] = time.monotonic() + _ANNOUNCE_SECONDS
-            try:
-                self.crew.framework.announce_end(jobs[0], error)
-            except Exception:
-                log.exception("the end of job %s could not be announced", jobs[0]["id"])
-            finally:
-                self.crew.deadlines[seat] = 0
+        self.crew.announcer.announce(seat, jobs, error, self._complete)
 
-    def _announce_earlier_runs(self, connection: Connection) -> None:
-        """Those whose process was killed, or whose connection closed before the reply."""
+    def _announce_earlier_runs(self, link: Link) -> None:
+        """Those whose process was killed, or whose link ended before the reply."""
+        announcer = self.crew.announcer
         for seat in self.seats:
-            job_id, began = _RUN.unpack_from(self.crew.unannounced, seat * _RUN.size)
-            if began and not self.crew.deadlines[seat]:
-                (reply,) = connection.exchange([frame("jobs", job_id=job_id.decode())])
-                self.announce(seat, [job for job in reply.get("jobs", ())
-                                     if (job["attempted_at"] or 0) <= began], None)
+            if announcer.owes(seat) and not self.crew.deadlines[seat]:
+                while self.must_ask_again(
+                        seat, jobs := link.ask(announcer.question(seat)).get("jobs", [])):
+                    time.sleep(_LEFTOVER_POLL_SECONDS)
+                self.announce(seat, jobs, None)
 
     def _complete(self, coroutine: Any) -> Any:
         # What an async lifespan has opened belongs to the shared loop.
@@ -367,12 +354,12 @@ class Slot:
         return self._own_loop.run_until_complete(coroutine)
 
     def _runner(self) -> Runner:
-        if not self.is_leased:
+        if not self.is_remote:
             return Runner(self._complete, self.crew.watch_for_ctrl_c())
         self._revocation = concurrent.futures.Future()
         return RevocableRunner(self._complete, self._revocation, self.crew.watch_for_ctrl_c())
 
-    def _execute(self, connection: Connection, order: Message) -> Outcome:
+    def _execute(self, link: Link, order: Message) -> Outcome:
         task, job = self.job_of(order)
         seconds = task._timeout_ms / 1000 + (CLEANUP_SECONDS if task._is_async else 0)
         for pause in self.crew.turn(self, self.seats[0], order["alone"], seconds):
@@ -380,24 +367,26 @@ class Slot:
         if self.offspring is not None:
             self.offspring.begin_job()
         runner = self._runner()  # first, so that either it is revoked or the next line fails
-        connection.send([self.start_report(self.seats[0], order, task)])
-        revocation = _Revocation(connection, order["execution_id"])
+        link.send([self.start_report(self.seats[0], order, task)])
+        revocation = _Revocation(link, order["execution_id"])
         job._is_revoked = revocation.has_come
+        link.attention.release()
         try:
             with self.reporting(order) as reporter:
                 return run(task, job, order["args"], runner, reporter)
         finally:
             revocation.close()
+            link.attention.acquire()
 
-    def _execute_and_release(self, connection: Connection, order: Message) -> tuple[Outcome, int]:
+    def _execute_and_release(self, link: Link, order: Message) -> tuple[Outcome, int]:
         """Lets `beat` release earlier runs meanwhile, and also returns how many reports it sent.
         None can overtake its run's first report, which was sent before `order` was read."""
         if not self.leftovers:
-            return self._execute(connection, order), 0
+            return self._execute(link, order), 0
         with self._lending:
             self._lends_leftovers, self._released = True, 0
         try:
-            outcome = self._execute(connection, order)
+            outcome = self._execute(link, order)
         finally:
             with self._lending:
                 self._lends_leftovers = False
@@ -405,16 +394,18 @@ class Slot:
 
     def beat(self) -> None:
         """For the heartbeat thread."""
+        if (link := self._link) is None:
+            return
+        link.beat(self.heartbeats)
+        link.tend_if_unattended()
         with self._lending:
-            if connection := self._connection:
-                for heartbeat in self.heartbeats():
-                    connection.beat(heartbeat)
-                if self._lends_leftovers and (reports := self.leftovers.releases()):
-                    self._released += len(reports)
-                    with contextlib.suppress(OSError):  # the slot's thread finds that too
-                        connection.send(reports)
+            if self._lends_leftovers and link is self._link and (
+                    reports := self.leftovers.releases()):
+                self._released += len(reports)
+                with contextlib.suppress(OSError):  # the slot's thread finds that too
+                    link.send(reports)
 
-    def _must_leave(self, connection: Connection, output: list[bytes]) -> bool:
+    def _must_leave(self, link: Link, output: list[bytes]) -> bool:
         """Waits for that, or until there is something to read or in `output`."""
         while True:
             if self.leftovers:
@@ -423,35 +414,56 @@ class Slot:
                     self.crew.retire(Retirement.HUNG_WORK)
             if self.retires[0]:
                 return True
-            if output or connection.unread:
+            if output or link.connection.unread or link.has_unsent():
                 return bool(output) and self.crew.stops_within(0)
             stops, is_readable = self.crew.wait(
-                _LEFTOVER_POLL_SECONDS if self.leftovers else BEAT_SECONDS, connection)
+                _LEFTOVER_POLL_SECONDS if self.leftovers else BEAT_SECONDS, link.connection)
             if stops or is_readable:
                 return stops
 
-    def _converse(self, connection: Connection) -> None:
-        crew, error = self.crew, None
+    def _announce_run(self, jobs: list[Message], error: BaseException | None) -> None:
+        seat, app = self.seats[0], self.crew.app
+        while self.must_ask_again(seat, jobs):
+            time.sleep(GRACE_SECONDS)
+            # The slot's own connection may bring the next job first.
+            with contextlib.suppress(OSError), contextlib.closing(
+                    Connection(app._address, app._timeout)) as other:
+                jobs = accepted(*other.exchange([self.crew.announcer.question(seat)]))["jobs"]
+        self.announce(seat, jobs, error)
+
+    def _next_message(self, link: Link, early_orders: list[Message]) -> Message | None:
+        """A long report can be answered, and the next job sent, before the question after it."""
+        if not self.crew.announcer.owes(self.seats[0]):
+            return early_orders.pop(0) if early_orders else link.receive()
+        if (message := link.receive()) and message["type"] == "execute":
+            early_orders.append(message)
+            return None
+        return message
+
+    def _converse(self, link: Link) -> None:
+        error = None
         output: list[bytes] = []
+        early_orders: list[Message] = []
         unanswered, leaving = 0, False
-        while not leaving or unanswered or output:
-            if not leaving and self._must_leave(connection, output):
+        while not leaving or unanswered or output or early_orders:
+            if not leaving and not early_orders and self._must_leave(link, output):
                 # Before the report, which frees the slot for another job.
                 output.insert(0, self.withdrawal())
                 leaving = True
             if output:
-                connection.send(output)
+                link.send(output)
                 self._free_seats()
                 unanswered += len(output)
                 output = []
-            message = accepted(connection.receive())
-            if message["type"] == "execute":
-                outcome, released = self._execute_and_release(connection, message)
+            if (message := self._next_message(link, early_orders)) is None:
+                continue
+            if accepted(message)["type"] == "execute":
+                outcome, released = self._execute_and_release(link, message)
                 output, error = self.end_reports(self.seats[0], message, outcome), outcome.error
                 unanswered += 1 + released  # the one is for `started`
             elif message["type"] == "offer_tasks":
                 if not leaving:
-                    connection.send([self.answer(message)])
+                    link.send([self.answer(message)])
                     unanswered += 1
             elif message["type"] == "cancel_execution":
                 if message.get("stop"):
@@ -459,40 +471,43 @@ class Slot:
             else:
                 unanswered -= 1
                 if message["type"] == "jobs":
-                    while ask := self.repeated_ask(self.seats[0], message["jobs"]):
-                        time.sleep(GRACE_SECONDS)
-                        # The slot's own connection may bring the next job first.
-                        with contextlib.closing(
-                                Connection(crew.app._address, crew.app._timeout)) as other:
-                            message = accepted(*other.exchange([ask]))
-                    self.announce(self.seats[0], message["jobs"], error)
+                    self._announce_run(message["jobs"], error)
 
-    def _serve(self, connection: Connection) -> None:
-        self._connection = connection
+    def _serve(self, link: Link) -> None:
+        self._link = link
         try:
-            self._converse(connection)
-            self.leftovers.keep_open(connection.socket)
+            self._converse(link)
+            self.leftovers.keep_open(link)
         finally:
-            self._connection = None
+            self._link = None
             self._free_seats()
+
+    def _connect(self) -> Connection:
+        return Connection(self.address, self.crew.app._timeout, slots=len(self.seats),
+                          stops_jobs=self.crew.in_processes or self.is_async,
+                          wants_lease_lock=not self.is_remote)
+
+    def _is_needed(self) -> bool:
+        time.sleep(RECONNECT_SECONDS)
+        if self.retires[0] or self.crew.stops_within(0):
+            return self.owes_announcements() and not self._has_time_run_out()
+        return True
 
     def run(self) -> None:
         """Returns once the worker is to stop or the slot retires, and its jobs have ended."""
-        app = self.crew.app
-        while ((not self.retires[0] or self.owes_announcements())
-               and not self.crew.stops_within(RECONNECT_SECONDS)):
+        while self._is_needed():
             try:
-                connection = Connection(self.address, app._timeout, slots=len(self.seats),
-                                        stops_jobs=self.crew.in_processes or self.is_async)
+                link = Link(self._connect, self.crew.is_exiting, self.crew.app._timeout,
+                            self.awaits_server)
             except (OSError, QueueError):  # the main thread reports that
                 continue
-            with contextlib.suppress(OSError), contextlib.closing(connection):
-                self._announce_earlier_runs(connection)
-                if self.retires[0]:
+            self.local_lease[0] = link.lease_id
+            with contextlib.suppress(OSError), link.attention, contextlib.closing(link):
+                self._announce_earlier_runs(link)
+                if self.retires[0] or self.crew.stops_within(0):
                     break
-                connection.socket.settimeout(None)
-                accepted(*connection.exchange([self.registration(connection)]))
-                self._serve(connection)
+                accepted(link.ask(self.registration(link.connection)))
+                self._serve(link)
         while self.leftovers.are_awaited():
             time.sleep(RECONNECT_SECONDS)
         self.leftovers.releases()  # so that only those remain which still run

@@ -3,6 +3,7 @@
 refuses options that it does not know, so they are sent only if they are given."""
 from __future__ import annotations
 
+import contextlib
 import datetime
 import inspect
 import re
@@ -34,10 +35,11 @@ def checked_lock(key: str) -> str:
 
 def expiry_ms(expires: Duration) -> int:
     """Seconds since 1970 would pass for a duration, and the job would never expire."""
-    if (ms := milliseconds("expires", expires)) >= _TIMESTAMP_LIKE_MS:
-        raise ValueError(f"expires as a duration must be below 30 years, not {expires!r}; for a "
-                         "point in time, pass a datetime to `using`")
-    return ms
+    with contextlib.suppress(ValueError):  # its message has the limit of other durations
+        if (ms := milliseconds("expires", expires)) < _TIMESTAMP_LIKE_MS:
+            return ms
+    raise ValueError(f"expires as a duration must be at least 0 and below 30 years, not "
+                     f"{expires!r}; for a point in time, pass a datetime to `using`")
 
 
 def expiry_options(expires: Duration | datetime.datetime) -> Message:

@@ -22,7 +22,8 @@ from ._contexts import aenter_lifespans, enter_lifespans
 from ._info import ENDED
 from ._log import log
 from ._progress import Reporter
-from ._run import CurrentJob, LoopRunner, Outcome, Runner, arun, current_job, run
+from ._run import (CurrentJob, LoopRunner, Outcome, Runner, arun, call_discard_hooks, current_job,
+                   run)
 from ._values import Message
 
 if TYPE_CHECKING:
@@ -81,6 +82,7 @@ class _Details:
     """What the server knows of a job, besides the fields of a MemoryJob."""
 
     max_attempts: int
+    runs: int = 0
     attempted_at: int | None = None
     ended_at: int | None = None
     lock: str | None = None
@@ -213,11 +215,13 @@ class MemoryQueue:
                     return
                 job.attempt += job.state != "retryable"
                 job.state = "executing"
+                self._details[job.id].runs += 1
             # As in a worker, the task does not see the context of a web request.
             kind, report, error, self._calls[job.id] = contextvars.Context().run(
                 self._attempt, task, job)
             if job.state == "cancelled":  # by the job itself, or by another thread
                 self._note_attempt(job, "the job was cancelled during the run")
+                self._call_discard_hooks(task, job, error)
                 return
             if kind == "succeeded":
                 job.state, job.result = "completed", _stored(report["result"])
@@ -235,6 +239,13 @@ class MemoryQueue:
             if job.state in ENDED:
                 self._details[job.id].ended_at = _now_ms()
                 task._ends_in_memory(self._described(job), error)
+                self._call_discard_hooks(task, job, error)
+
+    def _call_discard_hooks(self, task: Task[Any, Any], job: MemoryJob,
+                            error: BaseException | None) -> None:
+        described = {**self._described(job), "args": _stored(job.args)}
+        contextvars.Context().run(call_discard_hooks, task._app, described, error,
+                                  self._completer(), _CALL_SECONDS)
 
     def _enqueue(self, request: Message) -> MemoryJob:
         task, key, options = request["task"], request["unique"], request["options"]
@@ -260,7 +271,7 @@ class MemoryQueue:
         details = self._details[job.id]
         waits = job.state not in (*ENDED, "executing")
         described: Message = {
-            **vars(job), "max_attempts": details.max_attempts,
+            **vars(job), "max_attempts": details.max_attempts, "runs": details.runs,
             "eligible_at": (job.scheduled_at or job.inserted_at) if waits else None,
             "attempted_at": details.attempted_at, "ended_at": details.ended_at,
             "attempts": details.attempts, "lock": details.lock,

@@ -34,9 +34,9 @@ from ._values import Message, check_json, signature_of
 try:
     import pydantic
 except ImportError as error:
-    raise ImportError("typed=True needs pydantic: pip install 'varve[pydantic]'") from error
+    raise ImportError("typed=True needs pydantic: pip install 'pydantic>=2.7'") from error
 if pydantic.VERSION.startswith("1."):
-    raise ImportError("typed=True needs pydantic 2: pip install 'varve[pydantic]'")
+    raise ImportError("typed=True needs pydantic 2: pip install 'pydantic>=2.7'")
 
 import pydantic_core
 

@@ -88,6 +88,13 @@ class Watch:
                 if (run := slot.seated(seat)) and run.job_id in self._control.stops:
                     self._stop(slot, runner, seat, run)
 
+    def kill_overdue(self, slot: Slot, child: Child) -> None:
+        now = time.monotonic()
+        self._control.report_timeouts(slot.local_lease[0], [
+            run for seat, deadline in zip(slot.seats, slot.deadlines)
+            if deadline < now and (run := slot.seated(seat))])
+        child.kill("a job exceeded its timeout")
+
     def note_end(self, slot: Slot, runner: Any) -> None:
         """Of a thread or process, before its slot restarts."""
         for seat in slot.seats if isinstance(runner, Child) else ():

@@ -20,6 +20,7 @@ import time
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from ._address import Address
+from ._announcer import Framework
 from ._app import MAX_ASYNC_JOBS, App
 from ._client import RECONNECT_SECONDS, QueueError, TemporaryServer
 from ._control import Control
@@ -27,7 +28,7 @@ from ._health import Health
 from ._log import PrintableFormatter, log
 from ._loop import LoopSlot
 from ._process import SIGNALS, WATCH_SECONDS, Child, Command, Life, reset_signals
-from ._slot import Crew, Framework, Retirement, Slot
+from ._slot import Crew, Retirement, Slot
 from ._watch import Watch
 
 if TYPE_CHECKING:
@@ -100,7 +101,7 @@ class Worker:
         self._watch = Watch(self._control)
         self._health = Health(app, self._control, [] if framework else list(app._tasks),
                               options.queues, options.status_file)
-        self._stopping = self._was_signalled = False
+        self._stopping = False
         self._server: TemporaryServer | None = None
         # Its server may run the jobs of other workers too, and must outlast them.
         self._drain_ms = max([3_600_000, *(task._timeout_ms for task in app._tasks.values())])
@@ -212,29 +213,29 @@ class Worker:
         os.write(self._crew.stop_writer, b"x")
 
     def _handle_signal(self, number: int, _: object) -> None:
-        if self._was_signalled and number == signal.SIGINT:
+        if self._crew.was_signalled and number == signal.SIGINT:
             os._exit(128 + number)
-        self._was_signalled = True
+        self._crew.was_signalled = True
         self._crew.got_ctrl_c |= number == signal.SIGINT
         self._stop()
 
     def _is_being_replaced(self) -> bool:
-        return bool(self._crew.retirement) and not self._was_signalled
+        return bool(self._crew.retirement) and not self._crew.was_signalled
 
     def _replace_self(self) -> NoReturn:
-        while (self._crew.retirement == Retirement.LOST_LIFESPAN and not self._was_signalled
+        while (self._crew.retirement == Retirement.LOST_LIFESPAN and not self._crew.was_signalled
                and time.monotonic() < self._started_at + _RETRY_SECONDS):
             time.sleep(WATCH_SECONDS)
         self._life.clean_up()
         # A signal now stays pending until the successor can handle it.
         signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
         reset_signals()
-        if self._was_signalled:
+        if self._crew.was_signalled:
             os._exit(0)
         self._command.run_again()
 
     def _enforce_timeouts(self) -> bool:
-        """Returns whether a slot is alive and within its time."""
+        """Returns whether a slot is alive, and within its time or about to get a successor."""
         busy = False
         for slot, one in self._running.items():
             if not one.is_alive():
@@ -242,11 +243,24 @@ class Worker:
                 continue
             is_overdue = slot.is_overdue()  # first, so that the stack is taken before the kill
             self._watch.check(slot, one)
-            if not is_overdue:
-                busy = True
-            elif self._options.processes:
-                one.kill("a job exceeded its timeout")
+            busy = busy or not is_overdue or self._awaits_successor(slot, one)
+            if is_overdue and self._options.processes:
+                self._watch.kill_overdue(slot, one)
         return busy
+
+    def _awaits_successor(self, slot: Slot, runner: Any) -> bool:
+        """Whether a stopping worker has to replace this process, to announce the end of its job."""
+        return isinstance(runner, Child) and not slot.announces_until and slot.owes_announcements()
+
+    def _start_announcers(self) -> bool:
+        """Returns whether it has started one."""
+        ended = [slot for slot, one in self._running.items()
+                 if self._awaits_successor(slot, one) and one.has_crashed()]
+        for slot in ended:
+            self._watch.note_end(slot, self._running[slot])
+            slot.announces_until = time.monotonic() + self._app._timeout
+            self._running[slot] = self._start(slot, retired=True)
+        return bool(ended)
 
     def _describe_slots(self) -> str:
         loops = sum(slot.is_async for slot in self._slots)
@@ -296,7 +310,10 @@ class Worker:
         known = self._lifespan_problems() if self._is_being_replaced() else []
         if not self._is_being_replaced():  # after this, systemd would wait for the exit
             self._health.notify("STOPPING=1")
-        while self._enforce_timeouts():
+        while self._enforce_timeouts() | self._start_announcers():
+            if any(slot.awaits_server[0] for slot in self._running):
+                with contextlib.suppress(QueueError):  # the slot says what it could not deliver
+                    self._tend_server()
             self._health.check([], stopping=True, known=known)
             time.sleep(RECONNECT_SECONDS)
         self._health.check([], stopping=True, known=known)

@@ -28,6 +28,7 @@ from .._client import QueueError
 from .._commit import DeferredJob
 from .._contexts import check_factory
 from .._handle import failure_of
+from .._info import real_attempt
 from .._log import log
 from .._run import RetryLater, current_job
 from .._terms import LockPattern, accepted_job
@@ -219,9 +220,8 @@ class Backend(_BaseTaskBackend):
 
     def _result(self, task: Any, job: Message, value: Any = None) -> Any:
         """`job` is as the server describes it, which is without its earlier attempts."""
-        attempted_at = _time(job.get("attempted_at"))
-        # A job that gave up has forfeited attempts which never ran.
-        last = job.get("last_error", {}) if job.get("state") == "discarded" else {}
+        attempt = real_attempt(job)
+        attempted_at = _time(job.get("attempted_at")) if attempt else None
         result = _base.TaskResult(
             task=task, id=job["id"], backend=self.alias,
             status=_base.TaskResultStatus(_STATUS.get(job.get("state", ""), "READY")),
@@ -229,7 +229,7 @@ class Backend(_BaseTaskBackend):
             last_attempted_at=attempted_at, finished_at=_time(job.get("ended_at")),
             args=job["args"].get("args", []), kwargs=job["args"].get("kwargs", {}),
             errors=[_task_error(job["last_error"])] if "last_error" in job else [],
-            worker_ids=["varve"] * last.get("attempt", job.get("attempt", 0)))
+            worker_ids=["varve"] * attempt)
         object.__setattr__(result, "_return_value", value)
         return result
 

@@ -189,6 +189,20 @@ check.assertIn("autocommit is off", logged.output[0])
 check.assertIn("manual", stored())
 """)
 
+    def test_the_jobs_of_a_commit_share_their_requests(self):
+        self.serve("--create")
+        self.shell("""
+sizes, exchange = [], app._exchange
+app._exchange = lambda frames: sizes.append(len(frames)) or exchange(frames)
+with atomic():
+    results = [send.enqueue(number) for number in range(200)]
+check.assertEqual(sizes, [200])
+check.assertTrue(all(result.enqueued_at for result in results))
+with atomic():  # whose replies are more than the server buffers
+    results = [send.enqueue("x" * 100_000) for _ in range(40)]
+check.assertTrue(all(result.enqueued_at for result in results))
+""")
+
     def test_only_a_missing_option_warns_and_only_once(self):
         self.serve("--create")
         for change, warnings in ('["on_commit"] = False', 0), ('.pop("on_commit")', 1):

@@ -84,6 +84,27 @@ class Sessions(Application):
         scoped.commit()
         self.assertEqual(self.stored(), {"async", "scoped"})
 
+    def test_the_jobs_of_a_commit_share_their_requests(self):
+        self.serve("--create")
+        sizes, exchange = [], self.shop.app._exchange
+        self.shop.app._exchange = lambda frames: sizes.append(len(frames)) or exchange(frames)
+        for count, expected in (20, [20]), (600, [500, 100]):
+            sizes.clear()
+            for number in range(count):
+                self.send.using(lock="k").enqueue(f"{count}-{number}")
+            self.session.commit()
+            self.assertEqual(sizes, expected)
+        self.assertEqual(len(self.shop.app.jobs(limit=None)), 620)
+
+    def test_a_refused_job_does_not_take_the_others_of_its_commit_with_it(self):
+        self.serve("--create", "--backlog-bytes", "20000")
+        _, large, _ = (self.send.enqueue(to) for to in ("Ada", "x" * 50_000, "Bob"))
+        with self.assertLogs("varve.tasks", "ERROR") as logged:
+            self.session.commit()
+        (line,) = logged.output
+        self.assertIn(f"--id {large.id}", line)
+        self.assertEqual(self.stored(), {"Ada", "Bob"})
+
     def test_other_listeners_lose_no_job(self):
         self.serve("--create")
 

@@ -9,9 +9,10 @@ import datetime
 import json
 import shlex
 import time
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from ._client import Exchange, QueueError, accepted, unframe
+from ._client import JOBS_PER_WRITE, Exchange, QueueError, unframe
 from ._log import log
 from ._values import REFERENCE_ADVICE, Message
 
@@ -19,6 +20,8 @@ from ._values import REFERENCE_ADVICE, Message
 _MAX_ARGUMENT_NODES = 99_066  # 99,100, less those of the record around the arguments
 _MAX_NAME_BYTES = 255
 _MAX_WORD_BYTES = 100_000  # Linux passes a program no word of more than 128 KiB
+# A reply may repeat its job's arguments, and the server buffers only 1 MiB of unread replies.
+_MAX_BATCH_BYTES = 256 << 10
 
 
 def _nodes(value: Any) -> int:
@@ -33,18 +36,62 @@ def _time_word(ms: int) -> str:
 
 
 class Commit:
-    """What the jobs of one transaction share. Once the server has not answered for one, the others
-    do not each wait for it again."""
+    """The jobs of one transaction. They are sent together, so that they share their syncs. Once the
+    server has not answered, the remaining jobs do not wait for it again."""
 
     def __init__(self) -> None:
-        self.outage: str | None = None
-        self.interruption: BaseException | None = None
+        self._jobs: dict[DeferredJob, Callable[[Message], None]] = {}  # in order
+        self._outage: str | None = None
+        self._interruption: BaseException | None = None
+
+    def add(self, job: DeferredJob, stored: Callable[[Message], None] = lambda _: None) -> None:
+        """`stored` gets the server's reply, if the job is stored."""
+        self._jobs[job] = stored
+
+    def _send(self, batch: Sequence[DeferredJob]) -> Sequence[Message | str]:
+        """For each job, the server's reply or the reason why there is none."""
+        problem = self._outage
+        try:
+            if problem is None:
+                return batch[0].exchange([job.frame for job in batch])
+        except Exception as error:
+            problem = str(error)
+            if isinstance(error, QueueError) and error.reason in ("no_listener", "unknown_outcome"):
+                self._outage = problem
+        except BaseException as error:
+            self._interruption = error
+            self._outage = problem = f"interrupted by {type(error).__name__}"
+        return [problem] * len(batch)
 
     def finish(self) -> None:
-        """Must follow the last job. A SystemExit, such as that of a web server's timeout, is put
-        off until then, so that each job is either stored or logged."""
-        if self.interruption is not None:
-            raise self.interruption
+        """Stores the jobs that were added, and logs each that is not stored. A SystemExit, such as
+        that of a web server's timeout, is put off until then."""
+        jobs, self._jobs = self._jobs, {}
+        accepted: list[tuple[DeferredJob, Message]] = []
+        for batch in _batches(jobs):
+            for job, reply in zip(batch, self._send(batch)):
+                if isinstance(reply, str) or reply["type"] == "error":
+                    job.log_loss(reply if isinstance(reply, str) else reply["error"]["message"])
+                else:
+                    accepted.append((job, reply))
+        for job, reply in accepted:
+            jobs[job](reply)
+        if self._interruption is not None:
+            raise self._interruption
+
+
+def _batches(jobs: Iterable[DeferredJob]) -> list[list[DeferredJob]]:
+    """Each is for one queue, and keeps the order of that queue's jobs."""
+    batches: list[list[DeferredJob]] = []
+    latest: dict[Exchange, tuple[list[DeferredJob], int]] = {}  # each with its bytes
+    for job in jobs:
+        batch, size = latest.get(job.exchange, ([], _MAX_BATCH_BYTES))
+        if len(batch) == JOBS_PER_WRITE or size + len(job.frame) > _MAX_BATCH_BYTES:
+            batch, size = [], 0
+            batches.append(batch)
+        batch.append(job)
+        latest[job.exchange] = batch, size + len(job.frame)
+    return batches
 
 
 class DeferredJob:
@@ -52,7 +99,7 @@ class DeferredJob:
     refuse the job itself."""
 
     def __init__(self, path: str, exchange: Exchange, request: bytes) -> None:
-        self._path, self._exchange, self._frame = path, exchange, request
+        self._path, self.exchange, self.frame = path, exchange, request
         self._request = unframe(request)
         self.id: str = self._request["options"]["id"]
         task = self._request["task"]
@@ -68,7 +115,7 @@ class DeferredJob:
         """The members of the server's description that are known already."""
         options = self._request["options"]
         return {"id": self.id, "task": self._request["task"], "queue": options["queue"],
-                "args": unframe(self._frame)["args"], "scheduled_at": options.get("run_at"),
+                "args": unframe(self.frame)["args"], "scheduled_at": options.get("run_at"),
                 "inserted_at": None}
 
     def _command(self) -> str:
@@ -98,20 +145,7 @@ class DeferredJob:
             return f"printf %s {shlex.quote(arguments)} | {shlex.join([*words, '--args', '-'])}"
         return shlex.join([*words, "--args", arguments])
 
-    def store(self, commit: Commit) -> Message | None:
-        """Returns the server's reply, or None after logging why the job is not stored."""
-        problem = commit.outage
-        try:
-            if problem is None:
-                return accepted(*self._exchange([self._frame]))
-        except Exception as error:
-            problem = str(error)
-            if isinstance(error, QueueError) and error.reason in ("no_listener", "unknown_outcome"):
-                commit.outage = problem
-        except BaseException as error:
-            commit.interruption = error
-            commit.outage = problem = f"interrupted by {type(error).__name__}"
+    def log_loss(self, problem: str) -> None:
         log.error("job %s (%s) could not be stored after its transaction committed (%s); to "
                   "enqueue it again, run: %s", self.id, self._request["task"], problem,
                   self._command())
-        return None

@@ -26,7 +26,7 @@ def _innermost(session: Any) -> Any:
 def _store(jobs: Sequence[DeferredJob]) -> None:
     commit = Commit()
     for job in jobs:
-        job.store(commit)
+        commit.add(job)
     commit.finish()
 
 

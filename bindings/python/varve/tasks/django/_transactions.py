@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Jobs that wait for Django's open transactions.
 
-A job has a commit callback in each database that has one, and is stored when all have run. Django
-drops the callback of a transaction or `atomic` block that rolls back, and with it the job.
+A job has a commit callback in each database that has one, and joins the Commit of the last that
+runs. One more callback then stores that Commit's jobs. Django drops the callback of a transaction
+or `atomic` block that rolls back, and with it the job.
 
 The blocks that a TestCase puts around each test do not count as a transaction."""
 from __future__ import annotations
@@ -49,8 +50,8 @@ class _Waiting:
     def committed(self, alias: str, commit: Commit) -> None:
         if alias in self.awaited:
             self.awaited.remove(alias)
-            if not self.awaited and (reply := self.job.store(commit)):
-                self._stored(reply["job"])
+            if not self.awaited:
+                commit.add(self.job, lambda reply: self._stored(reply["job"]))
 
 
 class _Callback:

@@ -52,8 +52,9 @@ class Wagtail(Application):
     def test_the_search_finds_every_edit(self):
         self.script("-m", "wagtail.bin.wagtail", "start", "mysite", ".")
         with open("mysite/settings/base.py", "a") as settings:
-            for heading in "Settings", "SQLite", "Wagtail":
+            for heading in "Settings", "SQLite":
                 settings.write(pages.block("docs/guide/web.md", heading, "python"))
+            settings.write(pages.block("docs/reference/tasks.md", "Wagtail", "python"))
         self.serve("--create")
         self.script("manage.py", "migrate")
         editor = self.python(*SHELL, EDITOR, stdin=subprocess.PIPE, stdout=subprocess.PIPE,

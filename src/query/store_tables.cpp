@@ -527,4 +527,11 @@ Result<Json> StoreTables::plan(TableKind kind, const TableRequest& request) {
   return plan;
 }
 
+bool StoreTables::reads_most_bytes(TableKind kind, const TableRequest& request) {
+  const Result<Json> planned = plan(kind, request);
+  const Json* const bytes = planned ? planned->find("bytes_to_read") : nullptr;
+  return bytes != nullptr && size().bytes != 0 &&
+         base::whole_number<std::uint64_t>(bytes->text()).value_or(0) > size().bytes / 2;
+}
+
 }  // namespace varve::query

@@ -172,6 +172,9 @@ class StoreTables {
                                              const TableRequest& request);
   // What the scan would read; null where the format or table has no plan.
   Result<Json> plan(TableKind kind, const TableRequest& request);
+  // Whether that plan has more than half of the store. False without a plan: the scan itself then
+  // reports any fault.
+  bool reads_most_bytes(TableKind kind, const TableRequest& request);
 
  private:
   explicit StoreTables(StoreSource source) : source_(std::move(source)), views_(source_) {}

@@ -60,6 +60,7 @@ std::unique_ptr<Lookup> Lookup::of(Archive& archive, const ScanRequest& request,
     for (const std::string& root : model::wanted_uris(request, model::k_threads_option)) {
       lookup->add_record(root, false);
       lookup->keys_.push_back(IndexKey::root(root));
+      lookup->ignores_accounts_ = true;
     }
   }
   if (lookup->keys_.empty()) {
@@ -67,7 +68,7 @@ std::unique_ptr<Lookup> Lookup::of(Archive& archive, const ScanRequest& request,
   }
   if (lookup->keys_.empty()) {  // last, because an older index serves only the others
     lookup->keys_ = WantedReferences(request).keys();
-    lookup->needs_commits_ = lookup->needs_references_ = true;
+    lookup->needs_commits_ = lookup->needs_references_ = lookup->ignores_accounts_ = true;
   }
   if (lookup->keys_.empty()) {
     return nullptr;
@@ -219,7 +220,10 @@ Result<std::vector<std::uint32_t>> Lookup::blocks(const OpenSegment& segment,
       continue;
     }
     bool wanted = std::ranges::binary_search(nominated, block);
-    if (const auto creates = creates_within(segment.entry(block)); !wanted && !creates.empty()) {
+    // A popular subject has rows in most blocks, whereas the filter's accounts may have few.
+    const bool checks_accounts = wanted && ignores_accounts_ && query_.filter.has_dids();
+    if (const auto creates = creates_within(segment.entry(block));
+        checks_accounts || (!wanted && !creates.empty())) {
       VARVE_TRY(segment.file->read(
           blob, block_bloom_offset(segment.head.header, *segment.footer, block)));
       if (!checksums.empty() && base::crc32c(blob) != checksums[block].bloom_crc) {
@@ -227,9 +231,11 @@ Result<std::vector<std::uint32_t>> Lookup::blocks(const OpenSegment& segment,
                     "checksum mismatch in a block's bloom filter", segment.file->path());
       }
       const auto bloom = BloomView::parse(blob);
-      wanted = !bloom || std::ranges::any_of(creates, [&](const PunctualCreate& create) {
+      const auto has_create = [&](const PunctualCreate& create) {
         return bloom->may_contain(create.account);
-      });
+      };
+      wanted = checks_accounts ? bloom_admits(blob, query_.filter)
+                               : !bloom || std::ranges::any_of(creates, has_create);
     }
     if (wanted) {
       out.push_back(block);

@@ -86,6 +86,7 @@ class Lookup {
   bool needs_commits_ = false;
   bool needs_profiles_ = false;
   bool needs_references_ = false;
+  bool ignores_accounts_ = false;  // the keys do not imply the query's filter for accounts
   bool needs_whole_footers_ = true;
   std::vector<PunctualCreate> creates_;  // by time
   std::uint64_t unindexed_bytes_ = 0;    // of the segments so far

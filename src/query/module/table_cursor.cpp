@@ -150,6 +150,7 @@ bool Cursor::needs_copy(const Loop& loop, sqlite3_value** values) const {
   }
   bool narrow = false;  // the store can look the varying values up
   bool joined = false;  // only a copy can
+  bool refers = false;  // they are references, whose cost the index shows in advance
   for (std::size_t i = 0; i < loop.varies.size(); ++i) {
     const Constraint& condition = loop.plan.constraints[i];
     const TableColumn& column = table_.shape().columns[condition.column];
@@ -160,10 +161,14 @@ bool Cursor::needs_copy(const Loop& loop, sqlite3_value** values) const {
       return false;  // only a scan can apply it
     }
     narrow = narrow || table_.tables().looks_up(column);
+    refers = refers || column.pushdown == Pushdown::reference;
     joined = joined || (condition.op == Operator::equal && sqlite3_value_frombind(values[i]) == 0);
   }
   if (!narrow) {
     return joined || loop.scans > 1;
+  }
+  if (joined && refers && reads_most_of_table(loop.plan, values)) {
+    return true;
   }
   // One lookup of a busy account can cost a whole scan, which is wasted if more will follow.
   if (loop.scans == 1 && !(joined && table_.observer().open_scans.use_count() > 1)) {
@@ -176,6 +181,13 @@ bool Cursor::needs_copy(const Loop& loop, sqlite3_value** values) const {
   return loop.scans > std::max(k_max_lookups, bytes / k_bytes_per_lookup) ||
          ((bytes != 0 || loop.scans > 1) &&
           io::read_meter().bytes_read() - loop.first_bytes_read >= bytes / 2);
+}
+
+// The references to a popular subject take a scan to find, which a later copy would repeat.
+bool Cursor::reads_most_of_table(const ScanPlan& plan, sqlite3_value** values) const {
+  const auto request = table_request(table_.connection(), table_.shape(), plan, values);
+  return request && request->expected_rows == 0 &&
+         table_.tables().reads_most_bytes(table_.kind(), *request);
 }
 
 Result<void> Cursor::make_copy(Loop& loop, sqlite3_value** values) {

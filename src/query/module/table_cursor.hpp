@@ -79,6 +79,7 @@ class Cursor : public sqlite3_vtab_cursor {
   Result<void> advance();
   void note_operands(Loop& loop, sqlite3_value** values) const;
   bool needs_copy(const Loop& loop, sqlite3_value** values) const;
+  bool reads_most_of_table(const ScanPlan& plan, sqlite3_value** values) const;
   Result<void> make_copy(Loop& loop, sqlite3_value** values);
   Result<void> start_scan(const ScanPlan& plan, sqlite3_value** values);
   void sort_batch();

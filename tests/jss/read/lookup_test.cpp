@@ -143,6 +143,29 @@ TEST_F(JssLookup, TheRoundsOfALongThreadMeetExactly) {
   EXPECT_EQ(posts(request), Seqs(all.rbegin(), all.rend()));
 }
 
+TEST_F(JssLookup, AReplyIsEndedInABlockOfEitherPass) {
+  // Blocks of three events. The replies have the seqs 1, 2, 4, 5 and 7.
+  post("create", 'a', 0, 0, "root");
+  post("create", 'b', 1, 1, "root");
+  post("delete", 'a', 2, 0);
+  post("create", 'c', 3, 3, "root");
+  post("create", 'd', 4, 4, "root");
+  post("delete", 'b', 5, 1);
+  post("create", 'e', 6, 6, "root");
+  add("sync", 'c', 7, R"("record":{})");
+  post("create", 'f', 8, 8);
+  post("delete", 'd', 100, 4);
+  write(path_, true, "3");
+  for (const bool reverse : {false, true}) {
+    ScanRequest request = of_thread("root");
+    request.reverse = reverse;
+    request.options["expected-rows"] = "100";
+    EXPECT_EQ(posts(request), Seqs{7});
+    request.predicate.seq_last = 2;  // the first delete lies past the range, in the same block
+    EXPECT_EQ(posts(request), Seqs{});
+  }
+}
+
 TEST_F(JssLookup, AServerTrustsOnlyWhatItLearnedOfTheSameBytesAndKeys) {
   const auto server = format().descriptor().make_remembering();
   post("create", 'a', 500, 0);

@@ -108,7 +108,8 @@ QUESTIONS = {
     "a thread": [
         "select seq from posts where uri = @A or reply_root_uri = @A",
         "select seq from posts where @A in (uri, reply_root_uri)",
-        "select seq from posts where uri = @A union select seq from posts where reply_root_uri = @A",
+        "select seq from posts where uri = @A union select seq from posts "
+        "where reply_root_uri = @A",
         "!select r.seq from posts p join posts r on p.reply_root_uri in (r.uri, r.reply_root_uri) "
         "where p.uri = @B",
         "!with t as (select coalesce(reply_root_uri, uri) u from posts where uri = @B) select seq "
@@ -148,7 +149,7 @@ QUESTIONS = {
     "the newest posts with their replies": [
         "select seq, (select count(*) from posts r where r.reply_parent_uri = p.uri) "
         "from posts p order by seq desc limit 2",
-        *counts_of("posts", "reply_parent_uri", few="select * from posts order by seq desc limit 2"),
+        *counts_of("posts", "reply_parent_uri", few=NEWEST.replace("where did = @D", "")),
     ],
 }
 
@@ -157,8 +158,8 @@ def network(count):
     """Each block of 40 events has every kind. A and B and their authors get a few references."""
     noise, events = random.Random(1).randbytes, []
     for n in range(count):
-        table, other = ("posts", "likes", "reposts", "follows", "blocks", "profiles")[n % 6], f"x{n}"
-        subject = other if table in ("follows", "blocks") else {"uri": other}
+        table = ("posts", "likes", "reposts", "follows", "blocks", "profiles")[n % 6]
+        subject = f"x{n}" if table in ("follows", "blocks") else {"uri": f"x{n}"}
         events.append(record(table, n + 9, n, subject=subject, text=noise(300).hex()))
         if n % 40 == 39:
             events[n] = marker(n + 9, "account", active=True)
@@ -249,7 +250,9 @@ class Wordings(unittest.TestCase):
             "select (select max(seq) from posts) - seq from posts where uri = @A": {
                 "((SELECT max(seq) FROM posts) - seq)": 5894
             },
-            'select posts.seq from "POSTS" join main.posts p using (uri) where uri = @A': {"seq": 101},
+            'select posts.seq from "POSTS" join main.posts p using (uri) where uri = @A': {
+                "seq": 101
+            },
             "with posts as (from main.posts where uri = @B) select min(a.seq) n "
             "from posts a, posts b, main.posts c where c.uri = @A": {"n": 901},
             "select 'é' e,\u00a0a.seq from posts a join posts using (uri) where uri = @A": {
@@ -266,14 +269,16 @@ TRAPS = [
     "select seq from likes where subject_uri not in (select @A union select @B)",
     "select seq, subject_uri in (select uri from posts where did = @D) from likes",
     "select seq from likes where subject_uri in (select @A) or seq < 99",
-    "select seq from likes where (subject_uri in (select uri from posts where did = @D)) is not true",
+    "select seq from likes where (subject_uri in (select uri from posts "
+    "where did = @D)) is not true",
     "select seq from posts where uri = @A or reply_parent_uri = @B or text = 't1'",
     "select seq from posts where (uri = @A and seq > 9) or (did = @E and reply_parent_uri > @B)",
     "select seq from posts where did = @D or reply_parent_uri in (@A, @B)",
     "select seq from posts_log where did = @D or reply_parent_uri = @B order by seq desc limit 9",
     "select l.seq, u from likes l left join (select @A u) on u = subject_uri",
     "select l.seq, u from (select @A u) left join likes l on u = subject_uri or l.did = @D",
-    "select seq from (select * from likes order by did, seq limit 20) join (select @D u) on did = u",
+    "select seq from (select * from likes order by did, seq limit 20) join (select @D u) "
+    "on did = u",
     "select n from (select did, row_number() over (order by seq) n from likes) "
     "join (select @D u) on did = u",
     "select n from (select max(did) d, count(*) n from likes) join (select @E u) on d >= u",
@@ -286,12 +291,15 @@ TRAPS = [
     "(select count(*) from likes where subject_uri = p.uri and did = @D)",
     "select seq from posts p where exists (select 1 from likes l where l.did = @D "
     "and exists (select 1 from posts q where q.uri = l.subject_uri and q.did = p.did))",
-    "select seq, (select count(*) from likes where subject_uri <> p.uri) from posts p where did = @D",
-    "select a.seq, b.seq from posts a join posts b on a.quoted_uri is not distinct from b.quoted_uri "
+    "select seq, (select count(*) from likes where subject_uri <> p.uri) from posts p "
+    "where did = @D",
+    "select a.seq, b.seq from posts a join posts b on a.quoted_uri is not distinct "
+    "from b.quoted_uri "
     "where a.uri = @A",
     "select p.seq, r.seq from posts p left join posts r on r.reply_parent_uri = p.uri "
     "where p.did = @D order by 1 desc, 2 limit 4",
-    "select p.seq, r.seq from posts p full join posts r on r.reply_parent_uri = p.uri and p.did = @D",
+    "select p.seq, r.seq from posts p full join posts r "
+    "on r.reply_parent_uri = p.uri and p.did = @D",
     "select seq, (select count(*) from posts where reply_parent_uri = p.uri) from posts p "
     "where text = 't3' order by seq desc limit 3 offset 2",
     "with t as (select * from posts) select a.seq, b.seq from t a "
@@ -329,13 +337,13 @@ class Answers(unittest.TestCase):
                 plain.execute(f"create table {name}({','.join(own)})")
                 rows = [list(map(row.get, own)) for row in expected_rows(events, name)]
                 plain.executemany(f"insert into {name} values ({','.join('?' * len(own))})", rows)
-            liked = plain.execute("select subject_uri from likes join posts p on p.uri = subject_uri")
+            liked = plain.execute("select p.uri from likes join posts p on p.uri = subject_uri")
             names = NAMES | {"A": liked.fetchone()[0], "B": liked.fetchone()[0], "Z": did(0)}
             fresh, spoiled = indexed(path), indexed(path)
             spoil_index(spoiled)
             pairs = [*zip(TRAPS, TRAPS, strict=True), *DUCKDB_TRAPS.items()]
-            for copy, some in (fresh, pairs), (path, thinned(pairs, 5)), (spoiled, thinned(pairs, 6)):
-                for statement, meaning in some:
+            for copy, step in (fresh, 1), (path, 5), (spoiled, 6):
+                for statement, meaning in thinned(pairs, step):
                     with self.subTest(statement, seed=seed, path=copy):
                         self.assertCountEqual(
                             sql(copy, "duckdb", filled(statement, names)),
@@ -345,6 +353,7 @@ class Answers(unittest.TestCase):
 
 class PopularSubjects(unittest.TestCase):
     COUNT = 6000
+    INDEX_BYTES = 20_000  # the pages that a lookup reads; the archive has 1.5 MB
 
     def followers(self, step, last):
         """Account 1 gets a follower at every `step`. Some leave soon, and some at the end."""
@@ -367,25 +376,25 @@ class PopularSubjects(unittest.TestCase):
         for step, last in (5, 5000), (5, 2500), (130, 5000), (500, 5000):
             plain, live = self.followers(step, last)
             path = indexed(plain)
-            for engine, (statement, wanted) in itertools.product(
-                ENGINES,
-                {
-                    rows: live,
-                    f"{rows} order by seq desc": live[::-1],
-                    f"{rows} and seq < 2000": [row for row in live if row[0] < 2000],
-                    f"{rows} order by seq limit 300": live[:300],
-                    f"select count(*) from ({rows}) f join follows g using (seq) "
-                    f"where g.subject_did = '{did(1)}' and f.seq > 0": [(len(live),)],
-                }.items(),
-            ):
-                if (engine, " join " in statement) == ("sqlite", True) or (
-                    engine == "duckdb" and step != 5
-                ):
-                    continue
+            questions = {
+                rows: live,
+                f"{rows} order by seq desc": live[::-1],
+                f"{rows} and seq < 2000": [row for row in live if row[0] < 2000],
+                f"{rows} order by seq limit 300": live[:300],
+            }
+            engines = ["sqlite"]
+            if (step, last) == (5, 5000):
+                engines = ENGINES
+                subjects = filled("select @D u union select @E union select 'none'")
+                questions[f"{rows} and did = '{did(9)}'"] = live[:1]
+                joined = f"select seq from ({subjects}) join follows on subject_did = u order by 1"
+                questions[joined] = live
+            for engine, (statement, wanted) in itertools.product(engines, questions.items()):
                 with self.subTest(statement, engine=engine, step=step, last=last):
                     found, read, _ = cost(path, statement, engine=engine)
                     self.assertEqual(found, wanted)
-                    self.assertLess(read, 1.15 * cost(plain, statement, engine=engine)[1])
+                    base = cost(plain, statement, engine=engine)[1]
+                    self.assertLess(read, 1.15 * base + self.INDEX_BYTES)
 
     def test_a_row_outside_the_range_ends_a_record_in_its_block(self):
         events = [record("follows", 2, n, subject=did(1)) for n in range(3)]
@@ -423,9 +432,19 @@ class Scratch(unittest.TestCase):
             self.assertEqual(rows, [(50021,)])
             self.assertTrue(0 < written < 350, written)
 
+    def test_only_a_set_that_writes_a_page_for_most_rows_warns(self):
+        statement = (
+            "with recursive t(n) as (select 0 union all select n + 1 from t limit 80000) select "
+            "count(*) from (select distinct printf('%-100d', n * 7919 % 80021) from t)"
+        )
+        for memory, warns in ("64K", True), ("1G", False):
+            said = run("sql", archive([commit(0, 0)]), "--max-memory", memory, statement).stderr
+            self.assertEqual("--engine duckdb" in said, warns)
+
     def test_distinct_values_are_those_of_sqlite(self):
         values = "1, 1.0, '1', x'31', null, 0.0, -0.0, 0, '', x'', 'a', 'A', 0.5, 9e999"
-        values += ", 9223372036854775807, 9223372036854775807.0, 9007199254740993, 9007199254740992.0"
+        values += ", 9223372036854775807, 9223372036854775807.0"
+        values += ", 9007199254740993, 9007199254740992.0"
         rows = "with recursive t(n) as (select 0 union all select n + 1 from t limit 900), u(v) as "
         rows += f"(values ({values.replace(', ', '), (')}) union all select n % 700 from t) "
         plain, store = sqlite3.connect(":memory:"), archive([commit(0, 0)])
@@ -433,7 +452,8 @@ class Scratch(unittest.TestCase):
         for question, memory in itertools.product(
             (
                 "select COUNT ( DISTINCT(v) ), count(distinct v) filter (where v > 5) from u",
-                "select typeof(v), count(distinct v) from u group by 1 order by count(distinct v), 1",
+                "select typeof(v), count(distinct v) from u group by 1 "
+                "order by count(distinct v), 1",
                 "select count(distinct v collate nocase) from u",
                 "select count(distinct v) from u where false",
                 'select "count(distinct v)" from (select count(distinct v) from u)',
@@ -468,10 +488,11 @@ class Identifiers(unittest.TestCase):
         for column, typed in [
             ("likes where subject_uri", f"{self.PROFILE}/post/k0"),
             ("posts where uri", f"{self.PROFILE[8:]}/post/k0/?ref_src=embed"),
-            ("records where uri", f"{self.PROFILE.replace(':web:', '%3Aweb%3A').replace('did:', 'did%3A')}/post/k0"),
+            ("records where uri", self.PROFILE.replace("did:web:", "did%3Aweb%3A") + "/post/k0"),
             ("follows where subject_did", self.PROFILE),
             ("posts where did", uri(1, 0)),
             ("posts where did", f"@{did(1)}"),
+            ("posts where did", f" {did(1)} "),
         ]:
             for engine in ENGINES:
                 with self.subTest(typed, engine=engine):
@@ -492,13 +513,19 @@ class Identifiers(unittest.TestCase):
             self.assertIn(advice, said)
 
     def test_every_wording_warns_of_a_handle_and_none_of_a_did(self):
-        rows = "select 1 n from follows f"
+        rows, compared = "select 1 n from follows f", ("subject_did", "@E", "@D")
         wordings = [
-            *(form.replace("seq", "1 n") for form in lookups_by("follows", "subject_did", "@E", "@D")[:-1]),
+            *(form.replace("seq", "1 n") for form in lookups_by("follows", *compared)),
+            "select 1 n from (select f.subject_did as whom from follows f) where whom = @D",
+            f"{rows} where coalesce(subject_did, did) = cast(lower(trim(@D)) as text)",
+            f"{rows} where subject_did like '' || @D",
+            "?select 1 n from posts, json_each(mentions) m where m.value = @D",
+            "!select 1 n from posts, unnest(mentions) u(m) where m = @D",
             f"{rows} where @D = f.subject_did",
             f"{rows} where @D in (did, subject_did)",
             f"{rows} where subject_did in (lower(did), @D)",
-            f"with t(name, subject_did) as (values ('a.example', @D)) {rows} join t using (subject_did)",
+            f"with t(name, subject_did) as (values ('a.example', @D)) {rows} "
+            "join t using (subject_did)",
             f"with t(name, d) as (values ('a.example', @D)) {rows} join t on t.d = f.subject_did",
             f"?{rows} where subject_did in (select value from json_each(json_array(@D)))",
             f"?{rows}, (values (@D)) t where column1 = subject_did",
@@ -511,25 +538,32 @@ class Identifiers(unittest.TestCase):
                 with self.subTest(wording):
                     statement = wording.lstrip("!?")
                     self.assertEqual(self.ask(engine, filled(statement)), ([1], ""))
-                    found, said = self.ask(engine, filled(statement, NAMES | {"D": "alice.example"}))
+                    mistaken = filled(statement, NAMES | {"D": "alice.example"})
+                    found, said = self.ask(engine, mistaken)
                     self.assertEqual((found, said.count("'alice.example' looks like")), ([], 1))
 
     def test_a_list_as_a_parameter_warns(self):
+        store = varve.open(self.path)
         forms = {"sqlite": "in (select value from json_each(:l))", "duckdb": "= any(:l)"}
         for engine in ENGINES:
             for form in ("in :l", forms[engine]):
                 with self.assertWarnsRegex(Warning, "alice.example"):
                     statement = f"select 1 from follows where subject_did {form}"
-                    varve.open(self.path).sql(statement, {"l": [did(1), "alice.example"]}, engine=engine)
+                    store.sql(statement, {"l": [did(1), "alice.example"]}, engine=engine)
 
     def test_other_uses_of_such_texts_do_not_warn(self):
         for statement in (
             "select 1 n from posts where text = 'alice.example' or did like '%.example.org'",
             "select 1 n from posts where did = 'did:web:' || 'u1.example.org'",
-            "select 1 n from posts where did in (select did from accounts where handle = 'a.example')",
+            "select 1 n from posts where did in (select did from accounts "
+            "where handle = 'a.example')",
             "select 1 n from posts where replace(did, 'did:web:', '') = 'u1.example.org'",
             "select 1 n from posts where 'x' || did = 'a.example' or 'a.example' = did || 'x'",
             "select 1 n from (select handle as did from accounts) where did = 'a.example'",
+            "select 1 n from accounts where did = 'a.example' or handle = 'a.example'",
+            "with i(uri) as (values ('https://example.org/a')) select 1 n from i, posts p "
+            "where i.uri = 'https://example.org/a'",
+            "select 1 n from likes where subject_uri like 'https://%'",
             "select 1 n, did, 'a.example' from posts where text in ('a.example', did)",
         ):
             self.assertEqual(self.ask("sqlite", statement)[1], "", statement)

@@ -22,6 +22,21 @@ bool begins_operand(const SqlToken& before) {
   return before.is({"(", ",", "select", "where", "having", "on", "when", "and", "or", "not"});
 }
 
+// As take_text_constant(), without parentheses.
+std::optional<std::string> take_plain_text(const SqlTokens& tokens, std::size_t& at) {
+  std::optional<std::string> text;
+  if (tokens[at].kind == SqlToken::Kind::text) {
+    text = tokens[at++].value;
+  } else if (tokens[at].is({"decode"}) && tokens[at + 2].is({"unhex"})) {
+    constexpr std::size_t k_tokens_before_digits = 4;  // decode(unhex(
+    if (const auto bytes = base::from_hex(tokens[at + k_tokens_before_digits].value)) {
+      text = base::as_text(*bytes);
+    }
+    at = tokens.closing(at + 1) + 1;
+  }
+  return text;
+}
+
 bool is_equality_sign(const SqlToken& token) { return token.is({"=", "!", "is", "not", "in"}); }
 
 // `column = 'a'`, `column not like 'a%'`, `column in ('a', 'b')` and so on.
@@ -109,6 +124,42 @@ Texts elements_of_json(const std::string& text) {
   return texts;
 }
 
+// The text of constants that are joined with ||, of which there may be only one.
+std::optional<std::string> joined_text(const SqlTokens& tokens, std::size_t at) {
+  for (std::string joined;; at += 2) {
+    std::size_t open = 0;  // a parameter's value is in parentheses
+    while (tokens[at + open].is({"("})) {
+      ++open;
+    }
+    at += open;
+    const auto part = take_plain_text(tokens, at);
+    for (; open != 0 && tokens[at].is({")"}); --open) {
+      ++at;
+    }
+    if (!part || open != 0 || tokens[at].is({"collate"})) {
+      return std::nullopt;
+    }
+    joined += *part;
+    if (!tokens[at].is({"|"})) {
+      return joined;
+    }
+  }
+}
+
+// For string_split(text, separator), whose parenthesis is at `open`.
+Texts parts_of_split(const SqlTokens& tokens, std::size_t open) {
+  const std::vector<std::size_t> arguments = elements_of(tokens, open);
+  const auto text = joined_text(tokens, arguments.front());
+  const auto separator = joined_text(tokens, arguments.back());
+  Texts parts;
+  for (std::size_t at = 0; text && separator && !separator->empty() && at <= text->size();) {
+    const std::size_t end = std::min(text->find(*separator, at), text->size());
+    parts.push_back(text->substr(at, end - at));
+    at = end + separator->size();
+  }
+  return parts;
+}
+
 // The texts of the operand at that place, if it is a constant, a list, a subquery of constants, or
 // a name in `constants`, which may be null.
 Texts operand_texts(const SqlTokens& tokens, std::size_t at, const ConstantColumns* constants,
@@ -119,13 +170,16 @@ Texts operand_texts(const SqlTokens& tokens, std::size_t at, const ConstantColum
   const auto inner = [&](std::size_t place) {
     return operand_texts(tokens, place, constants, depth + 1);
   };
-  if (std::size_t next = at; !tokens[at].is({"("})) {
-    if (const auto text = take_text_constant(tokens, next)) {
-      return elements_of_json(*text);
-    }
+  if (const auto text = joined_text(tokens, at)) {
+    return elements_of_json(*text);
   }
+  if (tokens[at].is({"string_split", "str_split", "split"}) && tokens[at + 1].is({"("})) {
+    return parts_of_split(tokens, at + 1);
+  }
+  // None of these turns a handle into a DID.
   if (tokens[at].is({"any", "all", "some", "select", "distinct", "values", "array", "unnest",
-                     "list_value", "json", "json_each", "json_array", "from"})) {
+                     "list_value", "json", "json_each", "json_array", "from", "cast", "lower"}) ||
+      (tokens[at].is({"trim"}) && elements_of(tokens, at + 1).size() == 1)) {
     return inner(at + 1);
   }
   if (tokens[at].is({"*"}) && tokens[at + 1].is({"from"})) {
@@ -202,16 +256,7 @@ std::optional<std::string> take_text_constant(const SqlTokens& tokens, std::size
     ++open;
     ++at;
   }
-  std::optional<std::string> text;
-  if (tokens[at].kind == SqlToken::Kind::text) {
-    text = tokens[at++].value;
-  } else if (tokens[at].is({"decode"}) && tokens[at + 2].is({"unhex"})) {
-    constexpr std::size_t k_tokens_before_digits = 4;  // decode(unhex(
-    if (const auto bytes = base::from_hex(tokens[at + k_tokens_before_digits].value)) {
-      text = base::as_text(*bytes);
-    }
-    at = tokens.closing(at + 1) + 1;
-  }
+  std::optional<std::string> text = take_plain_text(tokens, at);
   for (; open != 0 && tokens[at].is({")"}); --open) {
     ++at;
   }
@@ -257,6 +302,30 @@ std::set<std::string> aliases_in(const SqlTokens& tokens) {
     }
   }
   return aliases;
+}
+
+std::map<std::string, std::string> renamed_columns(const SqlTokens& tokens) {
+  std::map<std::string, std::string> renamed;
+  for (std::size_t at = 0; at < tokens.size(); ++at) {
+    const bool is_list = tokens[at].is({"unnest", "json_each"}) && tokens[at + 1].is({"("});
+    const std::size_t column = last_of_name(tokens, is_list ? at + 2 : at);
+    if (!tokens[column].is_name() ||
+        (is_list ? !tokens[column + 1].is({")"})
+                 : !tokens.before(at).is({"select", "distinct", ","}))) {
+      continue;
+    }
+    std::size_t name = column + (is_list ? 2 : 1);
+    const bool has_as = tokens[name].is({"as"});
+    name += has_as ? 1U : 0U;
+    if (is_list && tokens[at].is({"json_each"})) {
+      renamed["value"] = tokens[column].value;
+    } else if (is_list && tokens[name + 1].is({"("})) {  // unnest(list) t(name)
+      renamed[tokens[name + 2].value] = tokens[column].value;
+    } else if (tokens[name].is_name() && (has_as || is_bare_alias(tokens, name))) {
+      renamed[tokens[name].value] = tokens[column].value;
+    }
+  }
+  return renamed;
 }
 
 ConstantColumns::ConstantColumns(const SqlTokens& tokens) {
@@ -337,7 +406,14 @@ std::vector<std::string> ConstantColumns::texts_of(const std::string& name) cons
 
 std::vector<std::string> texts_matched_with(const SqlTokens& tokens, std::size_t column,
                                             const ConstantColumns& constants) {
-  const std::size_t first = start_of_operand(tokens, column + 1);
+  std::size_t first = start_of_operand(tokens, column + 1);
+  std::size_t end = column + 1;
+  if (const std::size_t open = enclosing_group(tokens, first);
+      tokens.before(open).is({"coalesce", "ifnull"}) && tokens.before(first).is({"(", ","}) &&
+      tokens[end].is({",", ")"})) {
+    first = open - 1;
+    end = after_group(tokens, open);
+  }
   if (!begins_operand(tokens.before(first)) && !is_equality_sign(tokens.before(first)) &&
       !tokens.before(first).is({">", "case"})) {
     return {};
@@ -346,11 +422,11 @@ std::vector<std::string> texts_matched_with(const SqlTokens& tokens, std::size_t
     return is_equality_sign(tokens[at]) || (tokens[at].is({"<"}) && tokens[at + 1].is({">"})) ||
            (tokens[at].is({">"}) && tokens.before(at).is({"<"}));
   };
-  std::size_t after = column + 1;
-  while (is_comparison(after)) {
+  std::size_t after = end;
+  while (is_comparison(after) || tokens[after].is({"like", "ilike"})) {
     ++after;
   }
-  if (after != column + 1) {
+  if (after != end) {
     return operand_texts(tokens, after, &constants);
   }
   if (tokens[after].is({"|", "-", "[", "(", ".", "collate"})) {

@@ -29,6 +29,9 @@ ComparedTexts compared_texts(const SqlTokens& tokens, std::size_t column);
 // The names that the statement gives to values of its own.
 std::set<std::string> aliases_in(const SqlTokens& tokens);
 
+// The new names that the statement gives to columns or to the elements of lists, with the old ones.
+std::map<std::string, std::string> renamed_columns(const SqlTokens& tokens);
+
 // The columns that a statement makes of constants, as with `values` or `unnest`.
 class ConstantColumns {
  public:

@@ -421,12 +421,14 @@ std::vector<std::string> DuckdbSession::doubts() const {
   }
   std::vector<std::string> doubts =
       misleading_comparisons(statement_, SqlEngine::duckdb, {&offered_.front().shape()});
-  std::vector<const TableShape*> offered;
-  for (const Offered& table : offered_) {
-    offered.push_back(&table.shape());
-  }
   // A statement that reads a file has no plan, which would show the tables that it uses.
-  for (std::string& text : mistaken_identifiers(statement_, SqlEngine::duckdb, offered)) {
+  std::vector<const TableShape*> perhaps_used;
+  for (const Offered& table : offered_) {
+    if (table.use || !planned_) {
+      perhaps_used.push_back(&table.shape());
+    }
+  }
+  for (std::string& text : mistaken_identifiers(statement_, SqlEngine::duckdb, perhaps_used)) {
     doubts.push_back(std::move(text));
   }
   for (std::string& text : impossible_values(statement_, SqlEngine::duckdb, used)) {

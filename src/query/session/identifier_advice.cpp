@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
+#include <iterator>
+#include <map>
 #include <optional>
 #include <set>
 #include <utility>
@@ -77,6 +79,8 @@ Named named_by_link(std::string_view path) {
 
 // nullopt if the text is no identifier that people use.
 std::optional<Named> named_by(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));  // as when it was pasted
+  text = text.substr(0, text.find_last_not_of(' ') + 1);
   if (text.starts_with(k_at_scheme)) {
     text.remove_prefix(k_at_scheme.size());
     const std::string account(take_part(text));
@@ -110,8 +114,9 @@ std::string doubt_of_did(const std::string& text, const Named& named) {
     return "";
   }
   return fmt::format(
-      "'{}' {}, not a DID; {}", text,
-      named.form == Named::Form::account ? "looks like a handle" : description_of(named),
+      "'{}' {} not a DID; {}", text,
+      named.form == Named::Form::account && has_did ? "has extra characters, so it is"
+                                                    : std::string(description_of(named)) + ",",
       has_did ? fmt::format("write '{}'", named.account) : std::string(k_handle_help));
 }
 
@@ -138,15 +143,47 @@ bool has_only_at_uris(std::string_view column) {
   return column == "uri" || column == "reply_root_uri" || model::is_reference_column(column);
 }
 
-std::string doubt_of_identifier(const std::string& column, const std::string& text) {
+// `may_be_own`: the statement also has a column of its own with this name.
+std::string doubt_of_identifier(const std::string& column, const std::string& text,
+                                bool may_be_own) {
   const auto named = named_by(text);
-  if (!named) {
+  // A pattern such as 'https://%' looks for malformed values on purpose.
+  if (!named || (text.ends_with('%') && !is_handle(named->account))) {
     return "";
   }
   if (!column.ends_with("uri")) {
     return doubt_of_did(text, *named);
   }
-  return has_only_at_uris(column) || !named->record.empty() ? doubt_of_uri(text, *named) : "";
+  const bool is_certain = has_only_at_uris(column) && !may_be_own;
+  return is_certain || !named->record.empty() ? doubt_of_uri(text, *named) : "";
+}
+
+// Whether the name at that place is qualified by a file or a table of constants.
+bool is_of_own_table(const SqlTokens& tokens, std::size_t at, const ConstantColumns& constants) {
+  if (!tokens.before(at).is({"."})) {
+    return false;
+  }
+  const std::string& table = tokens.before(at, 2).value;
+  for (std::size_t i = 0; i < tokens.size(); ++i) {
+    const SqlToken& aliased = tokens.before(i, tokens.before(i).is({"as"}) ? 2 : 1);
+    if (tokens[i].is_name() && tokens[i].value == table && aliased.kind == SqlToken::Kind::text) {
+      return true;
+    }
+  }
+  return constants.has(table);
+}
+
+// The texts that the statement also compares with a handle, as in `did = :x or handle = :x`.
+std::set<std::string> texts_meant_as_handles(const SqlTokens& tokens,
+                                             const ConstantColumns& constants) {
+  std::set<std::string> texts;
+  for (std::size_t at = 0; at < tokens.size(); ++at) {
+    if (tokens[at].is({"handle"})) {
+      std::ranges::move(texts_matched_with(tokens, at, constants),
+                        std::inserter(texts, texts.end()));
+    }
+  }
+  return texts;
 }
 
 bool is_identifier_column(const std::string& name, const std::vector<const TableShape*>& tables) {
@@ -166,17 +203,25 @@ std::vector<std::string> mistaken_identifiers(std::string_view statement, SqlEng
   const SqlTokens tokens(statement, engine);
   const std::set<std::string> aliases = aliases_in(tokens);
   const ConstantColumns constants(tokens);
+  const std::map<std::string, std::string> renamed = renamed_columns(tokens);
+  const std::set<std::string> handles = texts_meant_as_handles(tokens, constants);
   std::set<std::string> doubts;
   for (std::size_t at = 0; at < tokens.size(); ++at) {
     const std::string& name = tokens[at].value;
-    // `select handle as did` hides the column, but a list of constants with its name is joined to
-    // it.
-    if (!tokens[at].is_name() || !is_identifier_column(name, tables) ||
-        (aliases.contains(name) && !constants.has(name) && !tokens.before(at).is({"."}))) {
+    const bool is_qualified = tokens.before(at).is({"."});
+    const bool is_renamed =
+        renamed.contains(name) && !(is_qualified && is_identifier_column(name, tables));
+    const std::string& column = is_renamed ? renamed.at(name) : name;
+    // A computed value hides the column of its name, but a list of constants is joined to it.
+    const bool is_hidden =
+        !is_renamed && !is_qualified && aliases.contains(name) && !constants.has(name);
+    if (!tokens[at].is_name() || is_hidden || !is_identifier_column(column, tables) ||
+        is_of_own_table(tokens, at, constants)) {
       continue;
     }
     for (const std::string& text : texts_matched_with(tokens, at, constants)) {
-      if (std::string doubt = doubt_of_identifier(name, text); !doubt.empty()) {
+      std::string doubt = doubt_of_identifier(column, text, !is_qualified && constants.has(name));
+      if (!doubt.empty() && !handles.contains(text)) {
         doubts.insert(std::move(doubt));
         break;  // one warning is enough for a list
       }

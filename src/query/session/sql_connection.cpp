@@ -253,6 +253,11 @@ void SqlConnection::warn(std::string_view text) {
 
 std::span<const std::string> SqlConnection::take_warnings() {
   warn(std::exchange(missed_case_, false) ? k_ascii_case_warning : "");
+  if (std::exchange(scratch_.set_thrashes, false)) {
+    warn(
+        "this statement is slow because a set of distinct values exceeds half of --max-memory; "
+        "raise that, write `group by`, or use --engine duckdb");
+  }
   return std::span(warnings_).subspan(std::exchange(taken_warnings_, warnings_.size()));
 }
 

@@ -13,6 +13,9 @@ namespace varve::query {
 namespace {
 
 constexpr sqlite3_int64 k_scratch_chunk_bytes = 64 << 10;
+// A set that has written so many times its size, and at least so much, is worth a warning.
+constexpr sqlite3_int64 k_thrashing_factor = 8;
+constexpr sqlite3_int64 k_min_thrashing_bytes = 64 << 20;
 
 }  // namespace
 
@@ -21,6 +24,7 @@ struct ScratchHandle : sqlite3_file {
   SqliteScratch* vfs = nullptr;
   int flags = 0;
   sqlite3_int64 size = 0;
+  sqlite3_int64 disk_written_bytes = 0;
   std::vector<std::vector<char>> chunks = {};
   std::vector<std::max_align_t> disk_handle = {};
 
@@ -100,6 +104,11 @@ struct ScratchHandle : sqlite3_file {
     const auto rest = static_cast<int>(end - at);
     if constexpr (std::is_const_v<Byte>) {
       size = std::max(size, end);
+      disk_written_bytes += rest;
+      if (!is_sort() &&
+          disk_written_bytes > std::max(k_thrashing_factor * size, k_min_thrashing_bytes)) {
+        vfs->set_thrashes = true;
+      }
       return rest == 0 ? SQLITE_OK : disk()->pMethods->xWrite(disk(), bytes, rest, at);
     } else {
       return rest != 0    ? disk()->pMethods->xRead(disk(), bytes, rest, at)

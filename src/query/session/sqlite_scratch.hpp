@@ -28,6 +28,7 @@ struct SqliteScratch : sqlite3_vfs {
   std::string name;  // for sqlite3_open_v2
   const std::uint64_t budget_bytes;
   std::uint64_t used_bytes = 0;
+  bool set_thrashes = false;          // a set on disk has written many times its size
   std::vector<ScratchHandle*> sorts;  // the open files of sorts
 };
 

@@ -62,7 +62,7 @@ class Announcer:
             _RUN.pack_into(self._runs, seat * _RUN.size, order["job_id"].encode(), began)
 
     def owes(self, seat: int) -> bool:
-        return bool(self._began(seat))
+        return self._runs[seat * _RUN.size] != 0
 
     def question(self, seat: int) -> bytes:
         return frame("jobs", job_id=_RUN.unpack_from(self._runs, seat * _RUN.size)[0].decode())

@@ -34,6 +34,20 @@ _BLOCKING = int(socket.MSG_NOSIGNAL)
 _AT_ONCE = int(socket.MSG_NOSIGNAL | socket.MSG_DONTWAIT)
 
 
+class Report(bytes):
+    """The frame of a report about a run. It keeps its members, so that it need not be decoded."""
+
+    members: Message
+
+    @classmethod
+    def of(cls, kind: str, order: Message, members: Message) -> Report:
+        members = {"execution_id": order["execution_id"], "reservation_id": order["reservation_id"],
+                   **members}
+        report = cls(frame(kind, **members))
+        members["type"], report.members = kind, members
+        return report
+
+
 class Link:
     """`connect` makes a worker's connection. Once `is_stopping` is true and the jobs have ended, a
     server has `patience` seconds to take their results. `is_waiting[0]` is 1 while they lack one.
@@ -113,7 +127,8 @@ class Link:
         with self._lock:
             for data in frames:
                 if self._lease:
-                    self._lease.take_request(data, unframe(data))
+                    self._lease.take_request(
+                        data, data.members if isinstance(data, Report) else unframe(data))
                 else:
                     self._unsent += data
             self._flush(_BLOCKING if waits else _AT_ONCE)

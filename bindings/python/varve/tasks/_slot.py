@@ -32,7 +32,7 @@ from ._app import App, Task
 from ._calls import SharedLoop, new_loop
 from ._client import RECONNECT_SECONDS, Connection, QueueError, accepted, frame
 from ._leftovers import Leftovers, shared_numbers
-from ._link import Link
+from ._link import Link, Report
 from ._log import log
 from ._offspring import Offspring
 from ._progress import Reporter
@@ -106,7 +106,8 @@ class Crew:
         self.announcer = Announcer(app, framework, self.deadlines)
         self.labels = mmap.mmap(-1, _LABEL.size * seats)
         self.seated = mmap.mmap(-1, _SEATED.size * seats)
-        self.stop_reader, self.stop_writer = os.pipe()  # readable once the worker is to stop
+        self.stop_reader, self._stop_writer = os.pipe()  # readable once the worker is to stop
+        self._is_stopping = shared_numbers(1)  # the same fact, without a system call
         self.was_signalled = self.got_ctrl_c = False  # only in the worker's own process
         self.missing: set[str] = set()  # the tasks whose failed import was logged
         self._turn = threading.Lock()  # of the slot that starts a job next
@@ -122,8 +123,12 @@ class Crew:
         ready = dict(waiting.poll(seconds * 1000))
         return ready.pop(self.stop_reader, None) is not None, bool(ready)
 
+    def stop(self) -> None:
+        self._is_stopping[0] = 1
+        os.write(self._stop_writer, b"x")
+
     def stops_within(self, seconds: float) -> bool:
-        return self.wait(seconds)[0]
+        return self.wait(seconds)[0] if seconds else bool(self._is_stopping[0])
 
     def is_exiting(self) -> bool:
         """False for a worker with threads that stops only to replace itself."""
@@ -296,7 +301,7 @@ class Slot:
             _LABEL.pack_into(self.crew.labels, seat * _LABEL.size,
                              f"job {order['job_id']} ({task.name})".encode())
         self.crew.announcer.expect(seat, order)
-        return _report("started", order, terms)
+        return Report.of("started", order, terms)
 
     @contextlib.contextmanager
     def reporting(self, order: Message) -> Iterator[Reporter]:
@@ -321,10 +326,10 @@ class Slot:
         report = outcome.report
         self.vacate(seat)
         if outcome.calls:
-            release = _report("failed", order, {}) if outcome.kind == "failed" else None
+            release = Report.of("failed", order, {}) if outcome.kind == "failed" else None
             self.leftovers.add(order, outcome, self.crew.deadlines[seat], release)
             report = {**report, "lingers": release is not None}
-        return [_report(outcome.kind, order, report), *asks]
+        return [Report.of(outcome.kind, order, report), *asks]
 
     def must_ask_again(self, seat: int, jobs: list[Message]) -> bool:
         """After a pause, because the server has not yet stored the end of the seat's run."""
@@ -441,12 +446,14 @@ class Slot:
         return message
 
     def _converse(self, link: Link) -> None:
-        error = None
+        error = message = None
         output: list[bytes] = []
         early_orders: list[Message] = []
         unanswered, leaving = 0, False
         while not leaving or unanswered or output or early_orders:
-            if not leaving and not early_orders and self._must_leave(link, output):
+            # While replies keep coming, waiting for them in poll(2) would only cost a system call.
+            may_read = not output and (early_orders or (message is not None and unanswered))
+            if not leaving and not may_read and self._must_leave(link, output):
                 # Before the report, which frees the slot for another job.
                 output.insert(0, self.withdrawal())
                 leaving = True
@@ -524,8 +531,3 @@ def start_heartbeats(slots: Sequence[Slot]) -> None:
                 slot.beat()
 
     threading.Thread(target=beat, daemon=True).start()
-
-
-def _report(kind: str, order: Message, members: Message) -> bytes:
-    return frame(kind, execution_id=order["execution_id"], reservation_id=order["reservation_id"],
-                 **members)

@@ -210,7 +210,7 @@ class Worker:
 
     def _stop(self) -> None:
         self._stopping = True
-        os.write(self._crew.stop_writer, b"x")
+        self._crew.stop()
 
     def _handle_signal(self, number: int, _: object) -> None:
         if self._crew.was_signalled and number == signal.SIGINT:

@@ -41,6 +41,7 @@ def post_fields(record):
     embed = at(record, "embed", kind=dict)
     cards = [at(embed, "external", "uri"), at(embed, "media", "external", "uri")]
     tags = at(record, "tags", kind=list) or []
+    quoted = at(embed, "record", "uri")
     return {
         "text": at(record, "text"),
         "langs": langs if all(isinstance(one, str) for one in langs or []) else None,
@@ -48,7 +49,7 @@ def post_fields(record):
         "links": distinct([at(one, "uri") for one in features] + cards),
         "reply_root_uri": at(record, "reply", "root", "uri"),
         "reply_parent_uri": at(record, "reply", "parent", "uri"),
-        "quoted_uri": at(embed, "record", "uri") or at(embed, "record", "record", "uri"),
+        "quoted_uri": at(embed, "record", "record", "uri") if quoted is None else quoted,
     }
 
 

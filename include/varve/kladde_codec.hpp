@@ -407,10 +407,19 @@ struct Codec<T> {
   }
   static bool decode(Input& in, T& value) {
     Stored stored{};
+    [[maybe_unused]] const Input begin = in;
     if (!Codec<Stored>::decode(in, stored)) {
       return false;
     }
-    value = StoredAs<T>::load(std::move(stored));
+    if constexpr (std::same_as<decltype(StoredAs<T>::load(std::move(stored))), Result<T>>) {
+      Result<T> loaded = StoredAs<T>::load(std::move(stored));
+      if (!loaded) {
+        return refuse_stored(begin, size, std::move(loaded).error());
+      }
+      value = *std::move(loaded);
+    } else {
+      value = StoredAs<T>::load(std::move(stored));
+    }
     return true;
   }
   static bool same(Former& old, const T& value) {

@@ -20,7 +20,7 @@ inline constexpr bool is_integer_array<std::array<T, N>> =
 
 // A key that is stored in an allocation of its own.
 template <class T>
-concept StringKey = std::same_as<T, std::string> || ByteString<T> || Path<T>;
+concept StringKey = std::same_as<T, std::string> || ByteString<T>;
 
 template <class T>
 constexpr bool is_key() {
@@ -33,15 +33,50 @@ constexpr bool is_key() {
   } else if constexpr (Time<T>) {
     return std::is_integral_v<typename T::rep>;
   } else {
-    return (Scalar<T> && std::is_integral_v<T>) || StringKey<T> || is_integer_array<T> || Enum<T>;
+    return (Scalar<T> && std::is_integral_v<T>) || StringKey<T> || Path<T> || is_integer_array<T> ||
+           Enum<T>;
   }
+}
+
+// Whether the key, or a part of it, is a path or is stored as another type.
+template <class K>
+inline constexpr bool is_rewritten_key = Converted<K> || Path<K>;
+template <template <class...> class List, class... Part>
+  requires Tuple<List<Part...>>
+inline constexpr bool is_rewritten_key<List<Part...>> = (is_rewritten_key<Part> || ...);
+
+// Without repeated separators, so that equal paths have equal bytes.
+Bytes path_key(std::string_view path);
+
+// A value with the encoding that the key has in a slot.
+template <class K>
+decltype(auto) stored_key(const K& key) {
+  if constexpr (Converted<K>) {
+    auto stored = detail::stored_key(StoredAs<K>::store(key));
+    return stored;
+  } else if constexpr (Path<K>) {
+    return path_key(key.native());
+  } else if constexpr (is_rewritten_key<K>) {
+    return std::apply(
+        [](const auto&... part) { return std::make_tuple(detail::stored_key(part)...); }, key);
+  } else {
+    return key;
+  }
+}
+template <class K>
+using StoredKey = std::remove_cvref_t<decltype(detail::stored_key(std::declval<const K&>()))>;
+template <class K>
+VARVE_NODISCARD Result<void> encode_key(Output& out, const void* key) {
+  return Codec<StoredKey<K>>::encode(out, detail::stored_key(*static_cast<const K*>(key)));
+}
+template <class K>
+bool same_key(Former& old, const void* key) {
+  return detail::same_value(old, detail::stored_key(*static_cast<const K*>(key)));
 }
 
 template <class K>
 std::span<const std::byte> simple_key_bytes(const K& key) {
-  if constexpr (Path<K>) {
-    return std::as_bytes(std::span(key.native()));
-  } else if constexpr (StringKey<K>) {
+  if constexpr (StringKey<K>) {
     return std::as_bytes(std::span(key));
   } else {
     return std::as_bytes(std::span(std::addressof(key), 1));
@@ -51,9 +86,7 @@ std::span<const std::byte> simple_key_bytes(const K& key) {
 // The parts of a tuple follow each other without padding. A string among them follows its length.
 template <class K>
 void append_key(std::string& buffer, const K& key, bool is_part) {
-  if constexpr (Converted<K>) {
-    detail::append_key(buffer, StoredAs<K>::store(key), is_part);
-  } else if constexpr (Tuple<K>) {
+  if constexpr (Tuple<K>) {
     std::apply([&](const auto&... part) { (detail::append_key(buffer, part, true), ...); }, key);
   } else {
     const std::span<const std::byte> bytes = detail::simple_key_bytes(key);
@@ -68,9 +101,9 @@ void append_key(std::string& buffer, const K& key, bool is_part) {
 // What a map's index compares. It points into `key` or `buffer`.
 template <class K>
 std::span<const std::byte> key_bytes(const K& key, [[maybe_unused]] std::string& buffer) {
-  if constexpr (Converted<K> || Tuple<K>) {
+  if constexpr (is_rewritten_key<K> || Tuple<K>) {
     buffer.clear();
-    detail::append_key(buffer, key, false);
+    detail::append_key(buffer, detail::stored_key(key), false);
     return std::as_bytes(std::span(buffer));
   } else {
     return detail::simple_key_bytes(key);
@@ -101,7 +134,7 @@ struct SlotsCodec {
                             Layout::slotted);
   }
   VARVE_NODISCARD static Result<void> encode(Output& out, const C& value) {
-    Entries entries{{encode_erased<K>}, {encode_erased<V>}};
+    Entries entries{{encode_key<K>}, {encode_erased<V>}};
     [[maybe_unused]] const auto copies = collect(value, entries);
     return put_entries(out, entries);
   }
@@ -136,7 +169,7 @@ struct SlotsCodec {
   }
   VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
                                             const C& value) {
-    Entries entries{operations_of<K>(), operations_of<V>()};
+    Entries entries{{encode_key<K>, same_key<K>}, operations_of<V>()};
     entries.is_ordered = !k_is_hashed;
     [[maybe_unused]] const auto copies = collect(value, entries);
     return merge_entries(out, old, type, entries);
@@ -149,6 +182,9 @@ struct SlotsCodec {
   static constexpr bool k_needs_sorting = Set<C> && !std::same_as<C, std::set<K>> &&
                                           !std::same_as<C, std::set<K, std::less<>>> &&
                                           requires(const K& key) { key < key; };
+  // A multimap may repeat them. Other keys cannot change which of them are equal by being stored.
+  static constexpr bool k_needs_distinct_keys =
+      is_rewritten_key<K> && (Set<C> || requires(C& map, const K& key) { map[key]; });
   static constexpr std::size_t slot_bytes() { return 1 + Codec<K>::size + Codec<V>::size; }
 
   template <class Item>
@@ -166,6 +202,7 @@ struct SlotsCodec {
     entries.key_bytes = [](const void* key, std::string& buffer) {
       return detail::key_bytes(*static_cast<const K*>(key), buffer);
     };
+    entries.may_collide = k_needs_distinct_keys;
     if constexpr (k_needs_sorting) {
       entries.less = [](const void* key, const void* other) {
         return *static_cast<const K*>(key) < *static_cast<const K*>(other);
@@ -188,6 +225,11 @@ struct SlotsCodec {
     }
   }
   static bool add_entry([[maybe_unused]] Input& in, C& container, K& key) {
+    if constexpr (k_needs_distinct_keys) {
+      if (container.find(key) != container.end()) {
+        return refuse_equal_keys(in);
+      }
+    }
     if constexpr (Set<C>) {
       container.insert(container.end(), std::move(key));
       return true;
@@ -200,7 +242,7 @@ struct SlotsCodec {
   template <class Item>
   static bool same_slot(Former& slots, const Item& item) {
     const Entries::Entry entry = entry_of(item);
-    return *slots.at++ != std::byte{0} && same_erased<K>(slots, entry.key) &&
+    return *slots.at++ != std::byte{0} && same_key<K>(slots, entry.key) &&
            same_erased<V>(slots, entry.value);
   }
   static bool same_by_key(Former& slots, const C& value) {

@@ -105,7 +105,9 @@ struct ByteStringCodec {
 // The name of a file need not be UTF-8.
 template <Path T>
 struct Codec<T> : ByteStringCodec<T> {
-  static std::span<const std::byte> bytes_of(const T& value) { return simple_key_bytes(value); }
+  static std::span<const std::byte> bytes_of(const T& value) {
+    return std::as_bytes(std::span(value.native()));
+  }
   static Type describe(Descriptors& all) { return all.path_of(); }
   static bool decode(Input& in, T& value) {
     value = T(std::string(text_of(take_content(in, Layout::slotted))));

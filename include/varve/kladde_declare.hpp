@@ -85,8 +85,9 @@ namespace varve::kladde {
 //   };
 //
 // The file has only the type that store() returns. T needs a default constructor and an
-// assignment. A save calls store() for every T, perhaps several times. load() must accept every
-// value that store() has returned, and the zero or empty value that a repair may leave.
+// assignment. A save calls store() for every T, perhaps several times. load() may return a
+// Result<T> instead, whose error get() passes on with the value's path. It may meet the zero or
+// empty value that a repair leaves.
 template <class T>
 struct StoredAs;
 

@@ -119,6 +119,13 @@ std::unexpected<Error> unlisted_enumerator(std::string_view enum_name, const std
 // Whether invalid values are encoded too, in order to find their paths.
 bool is_lenient(const Heap& heap);
 
+// For a decode() that fails for another reason than depth. Both return false. `value` is where the
+// stored value of `size` bytes begins.
+bool refuse_stored(const Input& value, std::size_t size, Error error);
+bool refuse_equal_keys(const Input& in);
+// Why the last decode() has failed.
+std::unexpected<Error> decoding_error(const Heap& heap);
+
 void move_error(Result<void>& from, Result<void>& to);
 // Returns whether `step` has succeeded, and otherwise keeps its error.
 inline bool succeeded(Result<void>&& step, Result<void>& outcome) {
@@ -185,7 +192,7 @@ struct Descriptors {
 //   size                           the bytes of that encoding
 //   describe(Descriptors&)         the type's descriptor
 //   encode(out, value)
-//   decode(in, value)              false if the value nests too deeply
+//   decode(in, value)              false if the value nests too deeply, or after refuse_stored()
 // One that names T as `Merged` lets set() write only the differences:
 //   same(old, value)               whether the stored value has the bits of `value`; if so, it has
 //                                  passed it, and has made the references into it stale
@@ -210,8 +217,9 @@ struct Codec {
                   "varve::kladde::StoredAs");
     static_assert(std::is_enum_v<T> || k_points,
                   "a kladde document cannot store this type. If it is a struct with public "
-                  "members, write VARVE_KLADDE_DECLARE(Name, members...) outside any namespace. "
-                  "Otherwise specialise varve::kladde::StoredAs<Name> with store() and load(), as "
+                  "members, write VARVE_KLADDE_DECLARE(Name, members...) outside any namespace, "
+                  "with an alias for a name that has a comma. Otherwise specialise "
+                  "varve::kladde::StoredAs<Name> with store() and load(), as "
                   "varve/kladde_declare.hpp shows");
     return {};
   }
@@ -357,7 +365,8 @@ struct Entries {
   Operations value;
   std::span<const std::byte> (*key_bytes)(const void* key, std::string& buffer) = nullptr;
   bool (*less)(const void* key, const void* other) = nullptr;  // if set, they are sorted by it
-  bool is_ordered = true;  // otherwise an entry may stay in its slot
+  bool may_collide = false;  // different keys may be stored alike, which is an error
+  bool is_ordered = true;    // otherwise an entry may stay in its slot
   std::vector<Entry> all = {};
 };
 VARVE_NODISCARD Result<void> put_entries(Output& out, Entries& entries);

@@ -38,7 +38,7 @@ struct KeyView {
 };
 template <class K>
 KeyView key_view(const K& key, std::string&& buffer = {}) {
-  return {detail::key_bytes(key, buffer), detail::encoder_of(key)};
+  return {detail::key_bytes(key, buffer), {std::addressof(key), encode_key<K>}};
 }
 
 Location field_of(const Location& record, std::size_t position);
@@ -78,7 +78,6 @@ VARVE_NODISCARD Result<void> move_value(const Position& from, const Position& to
 Location array_element_of(const Location& array, std::size_t index);
 // The value that the pointer at a location leads to.
 Location target_of(const Location& pointer);
-std::unexpected<Error> nested_too_deeply();
 
 // An iteration in progress. The heap keeps `next` in step with changes of the container.
 struct Walk {
@@ -118,12 +117,11 @@ auto view_of(Input in, const Location& location) {
 // The same for a key, which cannot have a Ref.
 template <class K>
 auto view_of_key(Input in, const Location& location) {
-  if constexpr (is_integer_array<K> || Tuple<K> || Path<K> || Converted<K>) {
+  if constexpr (is_integer_array<K> || Tuple<K> || is_rewritten_key<K>) {
     K key{};
-    Codec<K>::decode(in, key);
-    return key;
+    return Codec<K>::decode(in, key) ? Result<K>(std::move(key)) : decoding_error(*in.heap);
   } else {
-    return view_of<K>(in, location);
+    return Result<decltype(view_of<K>(in, location))>(view_of<K>(in, location));
   }
 }
 
@@ -153,7 +151,7 @@ class RefBase {
     VARVE_ASSIGN(Input in, input_at(location_));
     T value{};
     if (!Codec<T>::decode(in, value)) {
-      return nested_too_deeply();
+      return decoding_error(*location_.heap);
     }
     return value;
   }
@@ -387,7 +385,8 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
     found.reserve(keys.size());
     std::array<std::span<const std::byte>, detail::k_keys_per_batch> batch;
     std::array<const std::byte*, detail::k_keys_per_batch> values{};
-    std::array<std::string, detail::Tuple<K> || detail::Converted<K> ? detail::k_keys_per_batch : 1>
+    std::array<std::string,
+               detail::Tuple<K> || detail::is_rewritten_key<K> ? detail::k_keys_per_batch : 1>
         buffers;
     while (!keys.empty()) {
       const std::size_t count = std::min(keys.size(), batch.size());
@@ -421,9 +420,9 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
     for (bool more = true; more;) {
       VARVE_ASSIGN(more, walk.next_entry());
       if (more) {
-        VARVE_ASSIGN(more,
-                     detail::visit_with(visit, detail::view_of_key<K>(walk.key, walk.location),
-                                        detail::view_of<V>(walk.value, walk.location)));
+        VARVE_ASSIGN(auto key, detail::view_of_key<K>(walk.key, walk.location));
+        VARVE_ASSIGN(more, detail::visit_with(visit, std::move(key),
+                                              detail::view_of<V>(walk.value, walk.location)));
       }
     }
     return {};
@@ -434,7 +433,7 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
     std::optional<V> value;
     detail::Input in{this->location().heap, bytes, false, 0};
     if (bytes != nullptr && !detail::Codec<V>::decode(in, value.emplace())) {
-      return detail::nested_too_deeply();
+      return detail::decoding_error(*in.heap);
     }
     return value;
   }

@@ -225,11 +225,6 @@ std::unexpected<Error> unlisted_enumerator(std::string_view enum_name, const std
                   " is not listed in VARVE_KLADDE_ENUM");
 }
 
-std::unexpected<Error> nested_too_deeply() {
-  return fail(ErrorCode::limit, word::limit,
-              "the value nests more than 256 containers; read it in parts");
-}
-
 Location root_of(Heap& heap) {
   return {&heap, heap.root(), 0,
           0,     0,           heap.guard().usable() ? heap.find(heap.root())->generation : 0};

@@ -68,6 +68,8 @@ class Heap {
   Result<bool> refresh();
   // If set, refresh() loads the file again by this function, which must give the same type.
   std::function<Result<HeapPointer>()> reopen;
+  // From refuse_stored(), until decoding_error() takes it.
+  mutable std::optional<Error> decoding_refusal;
   // Takes over StoreStatus::lost_header from earlier openings of the same call, which a migration
   // has closed, and updates `earlier` for the next one.
   void carry_lost_header(std::string& earlier);

@@ -168,10 +168,11 @@ class ElementSides {
   std::vector<std::size_t> offsets_;  // of packed elements, and of their end
 };
 
-std::unexpected<Error> pointers_nest_too_deeply() {
+std::unexpected<Error> pointers_nest_too_deeply(const Heap& heap) {
   return fail(ErrorCode::limit, word::limit,
               "the value nests more than 256 pointers and containers, so get() could not read it; "
-              "store a long chain in a vector");
+              "store a long chain in a vector",
+              heap.path());
 }
 
 }  // namespace
@@ -242,7 +243,7 @@ Result<void> merge_elements(Output& out, Former& old, std::uint32_t type,
 
 Result<void> put_target(Output& out, Encoder target) {
   if (out.depth >= k_max_decoded_depth) {
-    return pointers_nest_too_deeply();
+    return pointers_nest_too_deeply(out.heap);
   }
   base::Bytes encoded;
   Output inner{out.heap, encoded, false, out.depth + 1};

@@ -8,8 +8,10 @@
 // 4. Keep the long runs of old slots that are in that order, and write the slots between them.
 #include <algorithm>
 #include <array>
+#include <unordered_set>
 
 #include "base/assert.hpp"
+#include "base/text_coding.hpp"
 #include "kladde/document/patch.hpp"
 
 namespace varve::kladde::detail {
@@ -22,6 +24,27 @@ void sort_entries(Entries& entries) {
   if (entries.less != nullptr) {
     std::ranges::sort(entries.all, entries.less, &Entries::Entry::key);
   }
+}
+
+Result<void> check_collisions(const Heap& heap, const Entries& entries) {
+  if (!entries.may_collide) {
+    return {};
+  }
+  std::unordered_set<std::string> seen(entries.all.size());
+  std::string buffer;
+  for (const Entries::Entry& entry : entries.all) {
+    const base::ByteSpan key = entries.key_bytes(entry.key, buffer);
+    if (const std::string_view text = base::as_text(key); !seen.emplace(text).second) {
+      const bool is_readable = base::is_utf8(text) && !text.contains('\0');
+      return fail(
+          ErrorCode::invalid_argument, "key",
+          "two keys of a map or set are both stored as " +
+              (is_readable ? '"' + std::string(text) + '"' : "the bytes " + base::to_hex(key)) +
+              ", so one entry would be lost; StoredAs must store different keys differently",
+          heap.path());
+    }
+  }
+  return {};
 }
 
 Result<void> put_slot(Output& out, const Entries& entries, const Entries::Entry& entry) {
@@ -245,6 +268,7 @@ class EntryMerger {
 }  // namespace
 
 Result<void> put_entries(Output& out, Entries& entries) {
+  VARVE_TRY(check_collisions(out.heap, entries));
   if (out.heap.sorts_maps()) {
     std::array<std::string, 2> buffers;
     std::ranges::sort(entries.all, [&](const auto& one, const auto& other) {
@@ -263,11 +287,23 @@ Result<void> put_entries(Output& out, Entries& entries) {
 }
 
 Result<void> merge_entries(Output& out, Former& old, std::uint32_t type, Entries& entries) {
+  VARVE_TRY(check_collisions(out.heap, entries));
   if (entries.is_ordered) {
     sort_entries(entries);
   }
   const FormerContent stored = take_former_content(old, Layout::slotted);
   return EntryMerger(out, stored, out.heap.slots_of(type), entries).run(out);
+}
+
+Bytes path_key(std::string_view path) {
+  Bytes key;
+  key.reserve(path.size());
+  for (const std::byte letter : base::as_bytes(path)) {
+    if (letter != std::byte{'/'} || key.empty() || key.back() != letter) {
+      key.push_back(letter);
+    }
+  }
+  return key;
 }
 
 bool are_distinct(std::span<const void*> addresses) {

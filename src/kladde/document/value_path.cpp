@@ -5,14 +5,15 @@
 #include <ranges>
 
 #include "base/text_coding.hpp"
+#include "kladde/codec/layout.hpp"
 #include "kladde/document/types/type_shape.hpp"
 
 namespace varve::kladde::detail {
 
 namespace {
 
-// Walks a value in the order of its encoding. Without a `sought` value it stops at the first
-// invalid one.
+// Walks a value in the order of its encoding. It stops at the first invalid one, unless it looks
+// for a certain value.
 class PathSearch {
  public:
   PathSearch(const Heap& heap, const RefusedValue* sought) : heap_(heap), sought_(sought) {
@@ -21,6 +22,10 @@ class PathSearch {
                              can_contain(heap.table(), type, sought->spot_type));
     }
   }
+
+  // Looks for the outermost value of `size` bytes at an address.
+  PathSearch(const Heap& heap, const std::byte* address, std::size_t size)
+      : heap_(heap), address_(address), size_(size), leads_there_(heap.table().size(), true) {}
 
   // `bytes` begin the allocation `id`. Nullopt if the search has found nothing.
   std::optional<std::string> run(Id id, base::ByteSpan bytes, std::uint32_t type) {
@@ -55,6 +60,9 @@ class PathSearch {
   bool visit(std::uint32_t index, Cursor& in) {
     if (sought_ != nullptr && index == sought_->spot_type && in.id == sought_->spot->id &&
         in.offset() == sought_->spot->offset) {
+      return true;
+    }
+    if (address_ != nullptr && in.at == address_ && heap_.size_of(index) == size_) {
       return true;
     }
     const Type& type = heap_.table()[index];
@@ -163,7 +171,9 @@ class PathSearch {
   }
 
   const Heap& heap_;
-  const RefusedValue* sought_;
+  const RefusedValue* sought_ = nullptr;
+  const std::byte* address_ = nullptr;
+  std::size_t size_ = 0;
   std::vector<bool> leads_there_;   // by type: whether a value of it can contain what is sought
   std::vector<std::string> steps_;  // innermost first
 };
@@ -178,7 +188,42 @@ std::optional<std::string> path_within(const Heap& heap, Encoder value, std::uin
   return PathSearch(*lenient, nullptr).run(0, encoded, type);
 }
 
+void prefix_path(Error& error, const std::string& path) {
+  if (!path.empty()) {
+    error.message.insert(0, (path.starts_with('/') ? "" : "/") + path + ": ");
+  }
+}
+
 }  // namespace
+
+bool refuse_stored(const Input& value, std::size_t size, Error error) {
+  const Heap& heap = *value.heap;
+  prefix_path(
+      error,
+      PathSearch(heap, value.at, size).run(heap.root(), heap.bytes(heap.root()), 0).value_or(""));
+  error.path = heap.path();
+  heap.decoding_refusal = std::move(error);
+  return false;
+}
+
+bool refuse_equal_keys(const Input& in) {
+  in.heap->decoding_refusal =
+      fail(ErrorCode::invalid_argument, "key",
+           "two stored keys of a map or set are equal in the program, so one entry would be lost; "
+           "declare the keys with the type that wrote them, and convert them in a step of "
+           "Migrations",
+           in.heap->path())
+          .error();
+  return false;
+}
+
+std::unexpected<Error> decoding_error(const Heap& heap) {
+  if (auto refusal = std::exchange(heap.decoding_refusal, std::nullopt)) {
+    return std::unexpected(*std::move(refusal));
+  }
+  return fail(ErrorCode::limit, word::limit,
+              "the value nests more than 256 containers; read it in parts");
+}
 
 std::unexpected<Error> with_value_path(Error error, const Heap& heap, const RefusedValue& value) {
   if (error.reason != k_invalid_text && error.reason != k_invalid_enum) {
@@ -189,10 +234,7 @@ std::unexpected<Error> with_value_path(Error error, const Heap& heap, const Refu
                          : std::string();
   const auto inner = value.encoder ? path_within(heap, *value.encoder, value.type) : std::string();
   if (outer && inner) {
-    const std::string path = *outer + value.step + *inner;
-    if (!path.empty()) {
-      error.message.insert(0, (path.starts_with('/') ? "" : "/") + path + ": ");
-    }
+    prefix_path(error, *outer + value.step + *inner);
   }
   return std::unexpected(std::move(error));
 }

@@ -38,7 +38,25 @@ struct OpaqueData {
   VARVE_KLADDE_RENAMED(w, width)
 };
 
+// Stored without its remark, and never 0.
+struct Port {
+  int number = 1;
+  int remark = 0;
+  auto operator<=>(const Port&) const = default;
+};
+
 }  // namespace other_library
+
+template <>
+struct varve::kladde::StoredAs<other_library::Port> {
+  static int store(const other_library::Port& port) { return port.number; }
+  static Result<other_library::Port> load(int number) {
+    if (number == 0) {
+      return fail(ErrorCode::invalid_argument, "port", "no port is 0");
+    }
+    return other_library::Port{number};
+  }
+};
 
 VARVE_KLADDE_DECLARE(other_library::Vector, x, y)
 
@@ -213,6 +231,35 @@ TEST_F(RealTypes, OnlyAnArrayOfItsLengthBecomesFixedBytes) {
   EXPECT_EQ(evolved<FixedBytes<3>>(Bytes(3)).error().reason, "schema-mismatch");
   store_raw(Document<FixedBytes<3>>::types(), {"02000000", "0102"});
   EXPECT_EQ(Document<FixedBytes<3>>::open(files, k_path).error().code, ErrorCode::damaged);
+}
+
+TEST_F(RealTypes, KeysThatAreEqualOnOnlyOneSideLoseNoEntry) {
+  using Files = std::map<path, int>;
+  {
+    auto document = must(Document<Files>::create(files, k_path, {{"dir//x", 1}}));
+    must(document.root().put("dir///x", 2));
+    EXPECT_EQ(must(document.root().get()), (Files{{"dir/x", 2}}));
+  }
+  using Named = std::map<std::pair<int, std::string>, int>;
+  EXPECT_EQ((evolved<std::map<std::pair<int, path>, int>>(Named{}).error().reason),
+            "schema-mismatch");
+  const std::map<Bytes, int> alike{{bytes_of("a/b"), 1}, {bytes_of("a//b"), 2}};
+  EXPECT_EQ(evolved<Files>(alike).error().reason, "key");
+  using Ports = std::set<other_library::Port>;
+  const Ports colliding{{80, 1}, {80, 2}};
+  EXPECT_EQ(Document<Ports>::create(files, "/ports", colliding).error().reason, "key");
+  auto ports = must(Document<Ports>::create(files, "/ports", {{80, 1}}));
+  EXPECT_EQ(ports.root().set(colliding).error().reason, "key");
+}
+
+TEST_F(RealTypes, ALoadThatFailsNamesTheValue) {
+  using other_library::Port;
+  using Numbers = std::vector<std::pair<int, int>>;
+  EXPECT_EQ((evolved<std::vector<std::pair<Port, int>>>(Numbers{{1, 0}, {0, 0}}).error().message),
+            "/1/0: no port is 0");
+  store(std::set{0});
+  auto document = must(Document<std::set<Port>>::open(files, k_path));
+  EXPECT_EQ(document.root().for_each([](const Port&) {}).error().reason, "port");
 }
 
 TEST_F(RealTypes, AChainThatGetCouldNotReadIsRefused) {

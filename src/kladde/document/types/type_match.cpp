@@ -211,6 +211,13 @@ class TypeMatcher {
       default:
         break;
     }
+    if (pair.kind == ValueKind::map &&
+        becomes_path(stored_[from.element].fields[1].type, declared_[to.element].fields[1].type)) {
+      return refuse("",
+                    "has strings as keys in the file, but paths in the program, among which "
+                    "\"a/b\" and \"a//b\" are one",
+                    "keep their type");
+    }
     pair.stored_layout = from.layout;
     pair.declared_layout = to.layout;
     if (from.layout != to.layout) {
@@ -220,6 +227,19 @@ class TypeMatcher {
       pair.parts = {{0, pair_of(from.element, to.element, pair.kind == ValueKind::box ? "" : "*")}};
     }
     return {};
+  }
+
+  // Whether a stored key, or a part of it, is a string that the program declares as a path.
+  bool becomes_path(std::uint32_t stored, std::uint32_t declared) const {
+    const std::vector<TypeField>& from = stored_[stored].fields;
+    const std::vector<TypeField>& to = declared_[declared].fields;
+    for (std::size_t i = 0; i < std::min(from.size(), to.size()); ++i) {
+      if (becomes_path(from[i].type, to[i].type)) {
+        return true;
+      }
+    }
+    return declared_[declared].library == k_path_note &&
+           shape_in(stored_, stored).kind == ValueKind::text;
   }
 
   // For a pair with a FixedBytes. Returns whether the file has an array of as many bytes instead.

@@ -169,6 +169,9 @@ std::string in_words(const TypeTable& table, std::uint32_t index) {
     case ValueKind::box:
       return "a pointer";
     default:
+      if (type.library == k_path_note) {
+        return "a path";
+      }
       return *kind == ValueKind::map ? "a map or set" : "a vector";
   }
 }

@@ -84,7 +84,9 @@ std::uint32_t scattered(std::uint32_t i, std::uint32_t keys) {
 }
 
 const std::string& text_of(std::uint32_t number, std::size_t length, std::string& out) {
-  out.assign(length, '.');
+  // A document writes only the differences, so a long value must differ from the last throughout.
+  constexpr std::size_t k_long_chars = 256;
+  out.assign(length, length > k_long_chars ? static_cast<char>('A' + number % 53) : '.');
   std::to_chars(out.data(), out.data() + length, number);
   return out;
 }

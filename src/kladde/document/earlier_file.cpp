@@ -20,6 +20,8 @@ constexpr std::int64_t k_second_ns = 1'000'000'000;
 // Arbitrary, and a multiple of the 100 ns that some file systems count in.
 constexpr std::int64_t k_kept_fraction_ns = 1'470'300;
 
+constexpr std::string_view k_earlier_mark = "varve:earlier";
+
 std::string earlier_name(const std::string& name) { return "." + name + ".earlier"; }
 
 // False if the file is open for writing elsewhere.
@@ -34,18 +36,19 @@ Result<bool> is_unwritten(io::File& earlier, const TypeTable& stored) {
   if (identity.modified_ns % k_second_ns == k_kept_fraction_ns) {
     return true;
   }
-  const auto mark = earlier_mark_of(earlier);
-  return mark && std::ranges::count(stored, *mark, &Type::name) != 0;
+  const std::string mark = earlier_mark_of(earlier);
+  return mark != k_earlier_mark && std::ranges::count(stored, mark, &Type::name) != 0;
 }
 
 }  // namespace
 
-std::optional<std::string> earlier_mark_of(const io::File& file) {
+std::string earlier_mark_of(const io::File& file) {
+  std::string mark(k_earlier_mark);
   const auto slots = read_slots(file);
   const auto identity = file.identity();
   // A corrupt header may have been the newer one.
   if (!slots || !identity || !slots->slot[0].valid() || !slots->slot[1].valid()) {
-    return std::nullopt;
+    return mark;
   }
   const Slot& slot = slots->slot[*slots->governing];
   PageReader pages(file, identity->size_bytes / k_page_bytes);
@@ -53,10 +56,9 @@ std::optional<std::string> earlier_mark_of(const io::File& file) {
   const auto first = walker.next();
   if (!first || *first || walker.went_on() ||
       walker.stop_reason() == StopReason::transaction_over_memory) {
-    return std::nullopt;
+    return mark;
   }
-  return "varve:earlier," + std::to_string(slot.header.epoch) + "," +
-         std::to_string(slot.stored_crc);
+  return mark + "," + std::to_string(slot.header.epoch) + "," + std::to_string(slot.stored_crc);
 }
 
 Result<void> remove_earlier_file(io::Directory& directory, const std::string& name,
@@ -100,6 +102,7 @@ Result<void> keep_earlier_file(io::Directory& directory, const std::string& name
 }
 
 Error with_rollback_advice(Error refusal, io::FileSystem& files, const std::string& path,
+                           const StoreOptions& options,
                            const std::function<bool(const std::string&)>& can_open) {
   if (refusal.reason != k_schema_mismatch && refusal.reason != k_unknown_version) {
     return refusal;
@@ -107,11 +110,14 @@ Error with_rollback_advice(Error refusal, io::FileSystem& files, const std::stri
   const std::string target = io::resolve_last_component(files, path);
   const std::string name = io::split_path(target).name;
   const std::string kept = target.substr(0, target.size() - name.size()) + earlier_name(name);
-  if (files.identity_of(kept) && can_open(kept)) {
+  // Without a mark, the file belongs to a deleted document of the same name.
+  const auto is_mark = [](const Type& type) { return type.name.starts_with(k_earlier_mark); };
+  if (files.identity_of(kept) && can_open(kept) &&
+      std::ranges::any_of(readable_schema(files, path, options), is_mark)) {
     refusal.message += ". This program can open " + kept +
                        ", the document from before its last conversion; to roll back, stop the "
-                       "document's other programs and copy that file over the document. All later "
-                       "changes are then lost";
+                       "document's other programs, copy that file over the document, and delete "
+                       "the hidden file. All later changes are then lost";
   }
   return refusal;
 }

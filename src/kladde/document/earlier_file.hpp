@@ -11,17 +11,16 @@
 #pragma once
 
 #include <functional>
-#include <optional>
 #include <string>
 
 #include "varve/file_system.hpp"
-#include "varve/kladde_types.hpp"
+#include "varve/kladde_store.hpp"
 
 namespace varve::kladde::detail {
 
-// The name of the mark for a document's file; nullopt if its journal has a transaction, or if it
-// cannot be read.
-std::optional<std::string> earlier_mark_of(const io::File& file);
+// The name of the mark for a document's file. If its journal has a transaction, or if it cannot be
+// read, the mark shows only that a file was kept.
+std::string earlier_mark_of(const io::File& file);
 
 // Deletes the earlier file of the document `name`, which the caller has locked, and whose
 // descriptors are `stored`. Warns instead if it may have been written to, or is being. Does not
@@ -37,6 +36,7 @@ Result<void> keep_earlier_file(io::Directory& directory, const std::string& name
 // to roll it back, if `can_open` accepts the path of its earlier file. Returns other errors
 // unchanged.
 Error with_rollback_advice(Error refusal, io::FileSystem& files, const std::string& path,
+                           const StoreOptions& options,
                            const std::function<bool(const std::string&)>& can_open);
 
 }  // namespace varve::kladde::detail

@@ -175,9 +175,7 @@ Result<WrittenValue> Heap::migrate(TypeTable schema, Encoder value, OldFile old_
   VARVE_ASSIGN(std::vector<Id> carried, foreign_ids());
   std::erase(carried, store_->roots().schema_table);
   if (old_file == OldFile::kept) {
-    if (const auto mark = earlier_mark_of(*StoreCore::of(*store_).file)) {
-      schema = with_mark(std::move(schema), *mark);
-    }
+    schema = with_mark(std::move(schema), earlier_mark_of(*StoreCore::of(*store_).file));
   }
   HeapPointer fresh(new Heap(files_, path_, schema, options_, nullptr));
   fresh->reserved_ids_ = carried;

@@ -67,7 +67,10 @@ Result<std::unique_ptr<Store>> open_document_store(
     const std::function<Result<void>(Store&)>& accept) {
   Result<void> accepted;
   // The heap has every byte in memory, so the store's cache serves only loading and flushing.
-  StoreCore::Use use{.cache_pages = 512, .stay_pinned = true, .short_pauses = true};
+  StoreCore::Use use{.cache_pages = 512,
+                     .stay_pinned = true,
+                     .short_pauses = true,
+                     .end_pages_on_request = EndPages::of_this_run};
   if (accept) {
     use.accept = [&](Store& store) { return accepted = accept(store); };
   }
@@ -193,7 +196,8 @@ Result<HeapPointer> open_written_heap(io::FileSystem& files, const std::string& 
   }
   return std::unexpected(with_rollback_advice(
       with_difference(std::move(heap).error(), readable_schema(files, path, options), table), files,
-      path, [&](const std::string& earlier) { return has_root_type(files, earlier, table); }));
+      path, options,
+      [&](const std::string& earlier) { return has_root_type(files, earlier, table); }));
 }
 
 Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,

@@ -68,11 +68,11 @@ class Chooser {
         max_work_(max_work),
         max_bytes_(full ? k_full_budget_pages * k_page_content : UINT64_MAX) {}
 
-  Result<Consolidation> run() {
+  Result<Consolidation> run(EndPages end_pages) {
     // Neither kind of page may starve the other.
     VARVE_TRY(sparse_data(max_work_ - std::min(sparsest_tables().work, max_work_ / 3 * 2)));
     VARVE_TRY(sparse_tables());
-    VARVE_TRY(end_of_file());
+    VARVE_TRY(end_of_file(end_pages));
     const std::uint64_t crumb_pages =
         full_ ? std::min(k_full_budget_pages, work_left() / k_page_work)
               : std::max(k_least_budget_pages,
@@ -126,6 +126,9 @@ class Chooser {
   }
 
  private:
+  bool is_used(PageNumber page) const {
+    return store_.ledger.data_page(page) != nullptr || store_.ledger.table(page).used;
+  }
   // Of a page that is not free; 0 if it is corrupt, or kept only for a reader.
   Result<std::uint64_t> epoch_of(PageNumber page) {
     if (store_.ledger.data_page(page) == nullptr) {
@@ -267,7 +270,7 @@ class Chooser {
 
   // Moves the last pages of the file to holes before them, where there are more of these than the
   // flush needs.
-  Result<void> end_of_file() {
+  Result<void> end_of_file(EndPages end_pages) {
     const PageSet& ready = store_.space.ready();
     const std::uint64_t pages = store_.space.page_count();
     std::uint64_t spare = 0;  // holes that the flush needs, or that are not worth the trouble
@@ -292,6 +295,12 @@ class Chooser {
       if (below <= spare || left() < k_page_content || work_left() == 0 ||
           ++looked_at > k_most_looked_at) {
         break;
+      }
+      if (end_pages == EndPages::of_this_run && is_used(static_cast<PageNumber>(page))) {
+        VARVE_ASSIGN(const std::uint64_t epoch, epoch_of(static_cast<PageNumber>(page)));
+        if (epoch <= store_.opened_epoch) {
+          break;
+        }
       }
       VARVE_ASSIGN(const bool moved, move(static_cast<PageNumber>(page)));
       spare += moved ? 1 : 0;
@@ -437,9 +446,9 @@ std::uint64_t work_per_flush(const StoreCore& store) {
                       k_work_per_journal_page * store.journal.pages().size());
 }
 
-Result<Consolidation> choose_consolidation(StoreCore& store, Effort effort,
-                                           std::uint64_t max_work) {
-  return Chooser(store, effort == Effort::full, max_work).run();
+Result<Consolidation> choose_consolidation(StoreCore& store, Effort effort, std::uint64_t max_work,
+                                           EndPages end_pages) {
+  return Chooser(store, effort == Effort::full, max_work).run(end_pages);
 }
 
 Result<Consolidation> choose_new_end_pages(StoreCore& store) {

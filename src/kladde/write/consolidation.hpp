@@ -25,6 +25,10 @@ enum class Effort : std::uint8_t {
   full,      // whatever makes the file smaller, in steps
 };
 
+// Which pages at the end of the file may move into holes. A backup cannot supply a page that has
+// moved, and a short run of a program should not undo what its backups can repair.
+enum class EndPages : std::uint8_t { any, of_this_run };
+
 // Consolidation is budgeted in work: one unit for each statement that it decodes or makes, dead
 // ones included, and some for each page. This is what the next flush may do. It follows the journal
 // and not the store. Pages that it does not reach stay listed in the ledger for later flushes.
@@ -32,10 +36,11 @@ std::uint64_t work_per_flush(const StoreCore& store);
 
 // Chooses from the committed state. Pages that fail their checks are left where they are. Errors
 // are those of reading.
-Result<Consolidation> choose_consolidation(StoreCore& store, Effort effort, std::uint64_t max_work);
+Result<Consolidation> choose_consolidation(StoreCore& store, Effort effort, std::uint64_t max_work,
+                                           EndPages end_pages = EndPages::any);
 
 // For closing, with an empty journal: the pages at the end of the file that fit into free ones
-// before them. A backup cannot supply a page that has moved, so it chooses only pages of this run,
+// before them. It chooses only pages of this run (see EndPages),
 // and few but those of the last flush. Empty unless the file would become much shorter.
 Result<Consolidation> choose_new_end_pages(StoreCore& store);
 

@@ -36,7 +36,7 @@ Result<void> StoreCore::write_page(PageNumber page, base::ByteSpan bytes) {
   return file->write_at(bytes, std::uint64_t{page} * k_page_bytes);
 }
 
-Result<void> StoreCore::flush() {
+Result<void> StoreCore::flush(EndPages end_pages) {
   if (save_lost_header) {
     VARVE_TRY(save_lost_header());
     save_lost_header = nullptr;
@@ -51,7 +51,7 @@ Result<void> StoreCore::flush() {
     consolidation = *std::exchange(chosen, std::nullopt);
   } else if (options.consolidate && !recovering) {
     VARVE_ASSIGN(consolidation,
-                 choose_consolidation(*this, Effort::budgeted, work_per_flush(*this)));
+                 choose_consolidation(*this, Effort::budgeted, work_per_flush(*this), end_pages));
   }
   return Flush(*this, std::move(consolidation)).run();
 }

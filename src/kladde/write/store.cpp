@@ -423,7 +423,7 @@ Result<void> StoreCore::flush_and_trim() {
     return {};
   }
   const bool new_roots = roots != roots_of(header);
-  VARVE_TRY(flush());
+  VARVE_TRY(flush(end_pages_on_request));
   if (new_roots) {
     VARVE_TRY(sync());  // no journal could restore them if the header were lost
   }

@@ -69,6 +69,7 @@ struct StoreCore {
     bool stay_pinned;           // a snapshot keeps its pages from being reused until unpin()
     bool short_pauses = false;  // at the price of more flushes
     bool defer_fold = false;    // and all else that needs space, until the first change
+    EndPages end_pages_on_request = EndPages::any;  // for Store::flush() and closing
     // Reads the loaded store, journal included, and may refuse it before a byte has changed.
     std::function<Result<void>(Store&)> accept = nullptr;
   };
@@ -102,6 +103,7 @@ struct StoreCore {
   std::optional<Compaction> compaction;                 // begun and not finished
   PageCounter overwritten;    // the pages of committed allocations that the journal changes
   bool short_pauses = false;  // see Use
+  EndPages end_pages_on_request = EndPages::any;  // the same
   Id highest_flushed_id = 0;
   // From prepare_due_flush(); valid until the journal or the committed state changes.
   std::optional<Consolidation> chosen;
@@ -169,7 +171,7 @@ struct StoreCore {
   void prepare_due_flush();
   Result<void> append(const TransactionBody& body);
   Result<void> commit(const TransactionBody& body);
-  Result<void> flush();
+  Result<void> flush(EndPages end_pages = EndPages::any);
   Result<void> flush_and_trim();
   // Flushes twice, so that a new file has its state in both headers and can lose either.
   Result<void> flush_to_both_slots();

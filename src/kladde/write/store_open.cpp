@@ -83,6 +83,7 @@ Result<std::unique_ptr<Store>> StoreCore::open(io::FileSystem& files, const std:
   StoreCore& core = of(*store);
   core.signals = signals;
   core.short_pauses = use.short_pauses;
+  core.end_pages_on_request = use.end_pages_on_request;
   auto loaded = options.read_only ? load_snapshot(core) : load_for_writing(files, *store, use);
   if (!loaded && io::is_out_of_space(loaded.error()) && !use.defer_fold) {
     // The fold needs space, but reading does not. The failure may have poisoned the handle.

@@ -153,11 +153,13 @@ TEST_F(DocumentFile, ClosingMovesNoPageOfAnEarlierRunAndObeysTheOptions) {
   const base::Bytes backup = must(files_.get(k_path));
   EXPECT_GT(backup.size(), 2 * 400 * k_note_bytes);
   {
-    // Opening folds this journal, and unlike a later flush does not consolidate.
-    auto killed = must(Document<First>::open(files_, k_path));
-    must(killed.root().field(&First::notes).at(0).append("!"));
+    auto document = must(Document<First>::open(files_, k_path));
+    const auto note = document.root().field(&First::notes).at(0);
+    must(note.append("!"));
+    must(document.flush());
+    must(note.append("!"));
+    must(document.close());
   }
-  must(must(Document<First>::open(files_, k_path)).close());
   const base::Bytes now = must(files_.get(k_path));
   ASSERT_EQ(now.size(), backup.size());
   EXPECT_TRUE(
@@ -226,6 +228,9 @@ TEST_F(DocumentFile, AnUpgradeIsRolledBackAsTheRefusalSays) {
   EXPECT_THAT(refusal<First>(), Not(HasSubstr(k_earlier)));
   EXPECT_EQ(files_.paths().size(), 2U);
   EXPECT_EQ(warnings(), 0);
+  must(files_.erase(k_path));
+  start<Third>();
+  EXPECT_THAT(refusal<Second>(), Not(HasSubstr(k_earlier))) << "it is that of a deleted document";
 }
 
 TEST_F(DocumentFile, APurgeOrAConversionThatMayDiscardValuesLeavesNoEarlierFile) {

@@ -234,7 +234,7 @@ Result<HeapPointer> open_evolving_heap(io::FileSystem& files, const std::string&
   auto heap = open_at_newest(anchored, path, history, options, std::move(written));
   if (!heap) {
     return std::unexpected(with_rollback_advice(
-        std::move(heap).error(), anchored, path, [&](const std::string& earlier) {
+        std::move(heap).error(), anchored, path, options, [&](const std::string& earlier) {
           const auto store = peek_at(anchored, earlier, options);
           return store && plan_evolution(**store, history, options, earlier);
         }));

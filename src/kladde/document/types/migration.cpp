@@ -54,7 +54,7 @@ std::unexpected<Error> unlisted_layout(Error refusal, io::FileSystem& files,
       position_of_version(history, version_in(stored).value_or(history.first + newest), "");
   const TypeTable& table = history.types[position.value_or(newest)].table;
   return std::unexpected(with_rollback_advice(
-      with_difference(std::move(refusal), stored, table), files, path,
+      with_difference(std::move(refusal), stored, table), files, path, options,
       [&](const std::string& earlier) { return has_root_type(files, earlier, table); }));
 }
 

@@ -4,7 +4,8 @@
 //
 // 1. Skip the equal elements.
 // 2. At a mismatch, look for a place where the two agree again: first one element ahead and shifted
-//    by up to four, then four times as far in both respects, and so on.
+//    by up to four, then four times as far in both respects, and so on. Last, try the shift that
+//    the difference of the lengths suggests.
 // 3. Extend that match backwards. What lies before it differs.
 // 4. If no match is found, all that precedes the common end differs.
 #pragma once
@@ -30,6 +31,7 @@ struct Difference {
 //   old_count(), new_count()
 //   count_same(old_index, new_index, most)   the length of the equal run there, up to `most`
 //   confirming_count()                       the length of a run that is no coincidence
+//   find_shift(of_old, old_index, new_index, most)   optional; a faster form of the one below
 //   change(Difference) -> Result<void>       no element before its end is compared afterwards
 template <class Sides>
 class Alignment {
@@ -59,8 +61,8 @@ class Alignment {
 
  private:
   static constexpr std::size_t k_growth = 4;
-  // A search that fails is wasted, so it spans only this fraction of the elements, plus the
-  // difference of the lengths and k_min_window.
+  // A search that fails is wasted, so it spans only this fraction of the elements, plus
+  // k_min_window.
   static constexpr std::size_t k_window_fraction = 8;
   static constexpr std::size_t k_min_window = 64;
 
@@ -82,30 +84,46 @@ class Alignment {
            sides_.count_same(old_ + in_old, new_ + in_new, needed) == needed;
   }
 
+  // The least shift, up to `most`, of the old or else the new elements that gives a match at
+  // `ahead` in the other ones. 0 if there is none.
+  std::size_t find_shift(bool of_old, std::size_t ahead, std::size_t most) const {
+    most = std::min(most, (of_old ? old_left() : new_left()) - ahead - 1);
+    if constexpr (requires { sides_.find_shift(of_old, old_, new_, most); }) {
+      return sides_.find_shift(of_old, old_ + ahead, new_ + ahead, most);
+    } else {
+      for (std::size_t shift = 1; shift <= most; ++shift) {
+        if (matches(ahead + (of_old ? shift : 0), ahead + (of_old ? 0 : shift))) {
+          return shift;
+        }
+      }
+      return 0;
+    }
+  }
+
   std::optional<Distance> find_match() const {
     const std::size_t shorter = std::min(old_left(), new_left());
-    const std::size_t longer = std::max(old_left(), new_left());
     if (shorter == 0) {
       return std::nullopt;
     }
     const std::size_t max_shift =
-        std::min(longer, k_min_window + longer / k_window_fraction + (longer - shorter));
+        k_min_window + std::max(old_left(), new_left()) / k_window_fraction;
     for (std::size_t reach = 1;; reach *= k_growth) {
       const std::size_t ahead = std::min(reach, shorter - 1);
       if (ahead > 0 && matches(ahead, ahead)) {
         return Distance{ahead, ahead};
       }
       const std::size_t window = std::min(reach * k_growth, max_shift);
-      for (std::size_t shifted = ahead + 1; shifted <= ahead + window; ++shifted) {
-        if (shifted < old_left() && matches(shifted, ahead)) {
-          return Distance{shifted, ahead};
-        }
-        if (shifted < new_left() && matches(ahead, shifted)) {
-          return Distance{ahead, shifted};
-        }
+      const std::size_t erased = find_shift(true, ahead, window);
+      if (const std::size_t added = find_shift(false, ahead, erased != 0 ? erased - 1 : window);
+          added != 0 || erased != 0) {
+        return added != 0 ? Distance{ahead, ahead + added} : Distance{ahead + erased, ahead};
       }
       if (window == max_shift) {
-        return std::nullopt;
+        // One edit may be longer than the window, and be followed by others.
+        const Distance by_lengths{ahead + old_left() - shorter, ahead + new_left() - shorter};
+        return old_left() != new_left() && matches(by_lengths.in_old, by_lengths.in_new)
+                   ? std::optional(by_lengths)
+                   : std::nullopt;
       }
     }
   }

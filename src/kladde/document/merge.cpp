@@ -7,6 +7,7 @@
 // 3. Only then does it edit its own allocation (patch.hpp). So the bytes that the walk is reading
 //    stay in place: all edits so far were to allocations that they own.
 #include <algorithm>
+#include <cstring>
 
 #include "base/assert.hpp"
 #include "base/endian.hpp"
@@ -45,6 +46,29 @@ class EncodedSides {
     const std::byte* const other = new_ + new_index * size_;
     return most == 0 || *one != *other ? 0 : count_equal_bytes(one, other, most * size_) / size_;
   }
+  std::size_t find_shift(bool of_old, std::size_t old_index, std::size_t new_index,
+                         std::size_t most) const {
+    base::ByteSpan shifted(old_ + old_index * size_, (old_count_ - old_index) * size_);
+    base::ByteSpan fixed(new_ + new_index * size_, (new_count_ - new_index) * size_);
+    if (!of_old) {
+      std::swap(shifted, fixed);
+    }
+    const std::size_t length = confirming_count_ * size_;
+    const std::size_t end = std::min(shifted.size(), most * size_ + length);
+    for (std::size_t from = size_; length <= fixed.size() && from + length <= end;) {
+      const void* const found = ::memmem(&shifted[from], end - from, fixed.data(), length);
+      if (found == nullptr) {
+        break;
+      }
+      const auto at =
+          static_cast<std::size_t>(static_cast<const std::byte*>(found) - shifted.data());
+      if (at % size_ == 0) {
+        return at / size_;
+      }
+      from = (at / size_ + 1) * size_;
+    }
+    return 0;
+  }
   Result<void> change(const Difference& found) {
     const std::size_t offset = found.old_first * size_;
     const std::size_t source = found.new_first * size_;
@@ -68,6 +92,7 @@ class EncodedSides {
 Result<void> merge_encoded(Output& out, const FormerContent& old, Layout layout,
                            base::ByteSpan content, std::size_t element_bytes) {
   Patch patch(old.bytes);
+  patch.has_complete_source = true;
   if (std::min(old.bytes.size(), content.size()) <= Images::k_max_short_bytes) {
     patch.replace(0, old.bytes.size(), 0, content.size());
   } else {

@@ -21,7 +21,14 @@ constexpr std::size_t k_record_cost_bytes = 128;
 // The length of the changed run that both begin with. It ends with a byte that differs.
 std::size_t count_changed_bytes(const std::byte* one, const std::byte* other, std::size_t most) {
   std::size_t end = 0;
-  std::size_t at = 0;
+  // A word that differs within each gap's length shows that the run continues.
+  while (end + k_min_gap_bytes <= most &&
+         base::u64le(one + end + k_min_gap_bytes - k_word_bytes) !=
+             base::u64le(other + end + k_min_gap_bytes - k_word_bytes)) {
+    end += k_min_gap_bytes;
+  }
+  end -= std::min(end, k_word_bytes);  // its exact end is within the last such word, or after it
+  std::size_t at = end;
   for (; at + k_word_bytes <= most && at < end + k_min_gap_bytes; at += k_word_bytes) {
     if (const std::uint64_t bits = base::u64le(one + at) ^ base::u64le(other + at); bits != 0) {
       end = at + k_word_bytes - static_cast<std::size_t>(std::countl_zero(bits)) / 8;
@@ -77,6 +84,9 @@ void Patch::replace(std::size_t offset, std::size_t removed, std::size_t source_
 }
 
 base::ByteSpan Patch::applied(base::ByteSpan source, base::Bytes& buffer) const {
+  if (has_complete_source) {
+    return source;
+  }
   if (changes_.size() == 1 && changes_.front().removed == old_.size()) {
     return source.subspan(changes_.front().source_offset, changes_.front().inserted);
   }

@@ -31,6 +31,8 @@ class Patch {
 
   // Whether the index of a map, or the known ends of packed elements, become wrong.
   bool moves_elements = false;
+  // Whether the source is all of the new content, and not only the inserted bytes.
+  bool has_complete_source = false;
 
  private:
   friend Result<void> patch_value(Heap&, const ValuePlace&, base::ByteSpan, base::ByteSpan);

@@ -48,11 +48,11 @@ struct Cell {
   bool operator==(const Cell&) const = default;
 };
 
-struct Label {
+struct Sticker {
   std::uint64_t number = 0;
   SmallString text;
-  VARVE_KLADDE_CHECKED_STRUCT(Label, number, text)
-  bool operator==(const Label&) const = default;
+  VARVE_KLADDE_CHECKED_STRUCT(Sticker, number, text)
+  bool operator==(const Sticker&) const = default;
 };
 
 struct Colony {
@@ -62,7 +62,7 @@ struct Colony {
   std::vector<std::int32_t> heights;
   std::list<std::pair<std::uint8_t, std::int16_t>> steps;
   std::vector<bool> flags;
-  PackedVector<Label> labels;
+  PackedVector<Sticker> labels;
   SmallVector<std::uint32_t> recent;
   std::map<std::string, std::vector<std::int32_t>> trails;
   std::unordered_map<std::uint16_t, Tally> tallies;
@@ -285,6 +285,10 @@ class DocumentSaves : public ::testing::Test {
     after.erase(place(after, 80), place(after, 90));
     const std::uint64_t frees = detail::Scalar<typename V::value_type> ? 0 : 2 * before.size();
     EXPECT_LT(journaled(before, after), 5 * k_edit_bytes + frees);
+    after = before;
+    after.erase(place(after, 5), place(after, 45));
+    *place(after, 90) = other;
+    EXPECT_LT(journaled(before, after), 2 * k_edit_bytes + 4 * frees);
   }
   static Colony colony_of(std::size_t count) {
     Colony colony;

@@ -37,8 +37,9 @@ const NumberRange& range_of(Primitive primitive) {
 }
 
 // Follows one reference of a type of this kind.
-std::optional<std::uint32_t> target_of(const TypeTable& table, std::optional<std::uint32_t> index,
-                                       TypeKind kind, std::size_t reference = 0) {
+std::optional<std::uint32_t> referenced_by(const TypeTable& table,
+                                           std::optional<std::uint32_t> index, TypeKind kind,
+                                           std::size_t reference = 0) {
   if (!index || table[*index].kind != kind) {
     return std::nullopt;
   }
@@ -48,14 +49,14 @@ std::optional<std::uint32_t> target_of(const TypeTable& table, std::optional<std
 TypeShape container_shape(const TypeTable& table, std::uint32_t index) {
   const bool small = table[index].kind == TypeKind::small;
   const auto target =
-      target_of(table, small ? table[index].references[1] : index, TypeKind::pointer);
-  const auto packed = target_of(table, target, TypeKind::packed);
-  const auto element = target_of(table, packed ? packed : target, TypeKind::sequence);
+      referenced_by(table, small ? table[index].references[1] : index, TypeKind::pointer);
+  const auto packed = referenced_by(table, target, TypeKind::packed);
+  const auto element = referenced_by(table, packed ? packed : target, TypeKind::sequence);
   if (target && !small && !packed && !element) {
     return {ValueKind::box, Layout::slotted, *target};
   }
-  if (!element || (small && (!packed || target_of(table, table[index].references[0],
-                                                  TypeKind::sequence) != element))) {
+  if (!element || (small && (!packed || referenced_by(table, table[index].references[0],
+                                                      TypeKind::sequence) != element))) {
     return {};
   }
   const Layout layout = small ? Layout::small : packed ? Layout::packed : Layout::slotted;

@@ -14,6 +14,20 @@
 
 namespace varve::model {
 
+// What the planner needs from a dry run besides its consequences. The report's detail prints the
+// same.
+struct SalvageFacts {
+  std::string taken_from;  // the copy that has supplied jobs or entries, instead of bytes
+  // Of an archive that has lost an unknown number of rows: the most that its gaps can have had.
+  std::optional<std::uint64_t> max_lost_records;
+  // What a restore of SalvageContext::compared_backup would undo, if the two could be compared.
+  struct UndoneChanges {
+    std::vector<std::string> paths;  // of the entries that have provably changed
+    bool is_complete = false;        // no other has
+  };
+  std::optional<UndoneChanges> undone_by_restore;
+};
+
 struct SalvageContext {
   // The stores that `--fill-from` stands for, the newest first. Their bytes have been tried, but a
   // format may still find its lost jobs or entries in them.
@@ -37,11 +51,13 @@ struct SalvageContext {
   bool defers_receipt = false;
   // A dry run also reads the files that it would only copy, and so meets their unreadable sectors.
   bool reads_other_files = false;
-  // If not empty, a format that can count what a restore of this copy would change does so.
+  // If not empty, a format that can count what a restore of this copy would change does so, with
+  // the consequences `restore_undoes` and `entries_regained`.
   std::string compared_backup;
   // If not null, the format may note here which files it has found intact, so that later passes
   // need not read them. All copies of the request share it, and must not be used concurrently.
   std::shared_ptr<std::any> intact;
+  std::shared_ptr<SalvageFacts> facts;  // if not null, the format fills it in
 };
 
 // Valid until the request is changed.
@@ -63,6 +79,20 @@ inline SalvageContext& change_context(SalvageRequest& request) {
 inline void remember_intact_files(SalvageRequest& request) {
   if (!context_of(request).intact) {
     change_context(request).intact = std::make_shared<std::any>();
+  }
+}
+
+// The result has the facts of the next salvage with `request`.
+inline std::shared_ptr<SalvageFacts> ask_for_facts(SalvageRequest& request) {
+  return change_context(request).facts = std::make_shared<SalvageFacts>();
+}
+
+// Sets SalvageFacts::taken_from, and prints it in the report.
+inline void state_taken_from(const std::string& copy, const SalvageRequest& request,
+                             SalvageReport& report) {
+  report.detail.set("taken_from", copy);
+  if (const auto& facts = context_of(request).facts) {
+    facts->taken_from = copy;
   }
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "model/descriptor.hpp"
+#include "model/effect.hpp"
 #include "model/job_queue_format.hpp"
 #include "varve/salvage.hpp"
 
@@ -93,10 +94,11 @@ std::vector<Consequence> restore_consequences(const Format& format, io::FileSyst
     return {};
   }
   const bool is_document = format.descriptor().entries.empty();
-  return {{"newer_changes_lost", Harm::lost, Bound::at_least, 0,
-           std::string("whatever was written after the backup stays only in the original, and ") +
-               (is_document ? "the program will repeat any later migration"
-                            : "new records will take its numbers")}};
+  return {consequence_of(
+      "newer_changes_lost", Bound::at_least, 0,
+      std::string("whatever was written after the backup stays only in the original, and ") +
+          (is_document ? "the program will repeat any later migration"
+                       : "new records will take its numbers"))};
 }
 
 std::string count_of(std::uint64_t count, std::string_view one, std::string_view many) {

@@ -4,14 +4,16 @@
 #include <array>
 
 #include "base/assert.hpp"
-#include "base/words.hpp"
+#include "model/effect.hpp"
 
 namespace varve::model {
 
 namespace {
 
-constexpr std::string_view k_inventing_codes =
-    "values_may_be_wrong values_reset damaged_values_kept document_unusable";
+bool may_invent(const Consequence& one) {
+  const EffectRule* const rule = rule_of(one);
+  return rule != nullptr && rule->may_invent;
+}
 
 // The worst first. An unknown part counts as the least that it can be.
 std::array<std::uint64_t, 4> weight_of_harm(const RepairFacts& way) {
@@ -55,8 +57,8 @@ RepairFacts facts_of(std::span<const Consequence> consequences) {
       amount->count += one.count;
       amount->unknown_parts += one.bound == Bound::at_least ? 1 : 0;
     }
-    facts.may_invent = facts.may_invent || base::lists_word(k_inventing_codes, one.code);
-    facts.keeps_nothing = facts.keeps_nothing || (one.code == "entries_kept" && one.count == 0);
+    facts.may_invent = facts.may_invent || may_invent(one);
+    facts.keeps_nothing = facts.keeps_nothing || (is_effect(one, "entries_kept") && one.count == 0);
   }
   return facts;
 }

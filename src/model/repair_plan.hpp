@@ -59,9 +59,4 @@ RepairChoice choose_repair(std::span<const RepairFacts> ways);
 
 RepairConsent consent_needed(const RepairFacts& way);
 
-// A format that can count what a restore of SalvageContext::compared_backup would change, compared
-// with its salvage, adds two consequences with these codes.
-inline constexpr const char* k_restore_undoes = "restore_undoes";
-inline constexpr const char* k_restore_regains = "entries_regained";
-
 }  // namespace varve::model

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "base/words.hpp"
+#include "engine/backup/catalogue_check.hpp"
 #include "io/join.hpp"
 #include "model/repair_advice.hpp"
 #include "remote/common/address.hpp"
@@ -13,6 +14,8 @@
 namespace varve::store {
 
 namespace {
+
+constexpr std::string_view k_bare_repair = "`varve repair`";
 
 // The deepest file of any store is epochs/EPOCH/segments/SEGMENT.
 constexpr int k_max_levels_in_store = 4;
@@ -30,6 +33,17 @@ std::optional<std::string> store_around(io::FileSystem& files, std::string path)
     path = io::split_path(path).parent;
   }
   return store;
+}
+
+// The path of the store of which `place` is a backup, or a placeholder if its catalogue has none.
+std::string origin_of_backup(io::FileSystem& files, const std::string& place) {
+  for (const std::string& directory : {place, io::split_path(place).parent}) {
+    if (const auto catalogue = model::read_catalogue(files, directory);
+        catalogue && !catalogue->origin.empty()) {
+      return catalogue->origin;
+    }
+  }
+  return "STORE";
 }
 
 }  // namespace
@@ -51,25 +65,43 @@ std::string damage_advice(io::FileSystem& files, const std::string& store,
     case StoreUse::remote:
       return "this store is remote, so run `varve repair` on its source";
     case StoreUse::backup:
-      return "this is a backup, so take a new one; if the store itself is damaged too, run `varve "
-             "repair` on that first";
+      return "this is a backup, so take a new one; if the store itself is damaged too, run `" +
+             model::repair_command(origin_of_backup(files, store)) + "` first";
     case StoreUse::feed_archive:
-      return "this is a feed's archive, so start the feed, which runs `varve repair` by itself and "
-             "fetches what is lost";
+      return "this is a feed's archive, so start the feed, or restart it if it is running; it then "
+             "repairs the archive by itself, and fetches what is lost";
     case StoreUse::ordinary:
       break;
   }
   return model::repair_advice(store, options);
 }
 
+std::string with_repair_path(std::string text, io::FileSystem& files, const std::string& store) {
+  if (!text.contains(k_bare_repair) || serve::is_remote(store)) {
+    return text;
+  }
+  const bool is_backup = use_of_store(files, store) == StoreUse::backup;
+  const std::string command =
+      '`' + model::repair_command(is_backup ? origin_of_backup(files, store) : store) + '`';
+  for (std::size_t at = text.find(k_bare_repair); at != std::string::npos;
+       at = text.find(k_bare_repair, at + command.size())) {
+    text.replace(at, k_bare_repair.size(), command);
+  }
+  return text;
+}
+
 std::string text_with_advice(const Error& error) {
   std::string text = error.text();
-  if (error.code != ErrorCode::damaged || error.path.empty() || text.contains("`varve repair") ||
-      base::lists_word("repair max_loss fill-from", error.reason)) {
+  const bool lacks_advice = error.code == ErrorCode::damaged && !text.contains("`varve repair") &&
+                            !base::lists_word("repair max_loss fill-from", error.reason);
+  if (error.path.empty() || (!lacks_advice && !text.contains(k_bare_repair))) {
     return text;
   }
   io::FileSystem& files = io::posix_file_system();
   const auto store = serve::is_remote(error.path) ? error.path : store_around(files, error.path);
+  if (!lacks_advice) {
+    return with_repair_path(std::move(text), files, store.value_or(error.path));
+  }
   if (store) {
     return text + "; " + damage_advice(files, *store);
   }

@@ -12,6 +12,7 @@
 #include "engine/backup/backup_name.hpp"
 #include "engine/files/inner_swap.hpp"
 #include "io/join.hpp"
+#include "model/repair_advice.hpp"
 #include "remote/common/address.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/remote_store.hpp"
@@ -170,13 +171,13 @@ Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& f
       : identity.type == io::FileType::regular ? "this file is not a store"
                                                : "this is a special file, not a store";
   const bool is_emptied = identity.type == io::FileType::regular && identity.size_bytes == 0;
-  return fail(
-      ErrorCode::not_a_store, "not_a_store",
-      std::string(what) + " of a known format (" + format_names(formats) + ")" +
-          (is_emptied ? "; it is empty, so if it was a store, run `varve repair` with --backups DIR"
-                      : "") +
-          advice_on_nightly_backups(files, path) + advice_on_feed_archive(files, path),
-      path);
+  return fail(ErrorCode::not_a_store, "not_a_store",
+              std::string(what) + " of a known format (" + format_names(formats) + ")" +
+                  (is_emptied ? "; it is empty, so if it was a store, run `" +
+                                    model::repair_command(path) + "` with --backups DIR"
+                              : "") +
+                  advice_on_nightly_backups(files, path) + advice_on_feed_archive(files, path),
+              path);
 }
 
 Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& files,

@@ -5,6 +5,7 @@
 
 #include "arena/codec/layout.hpp"
 #include "arena/log/consumer_file.hpp"
+#include "arena/log/consumer_place.hpp"
 #include "io/access.hpp"
 
 namespace varve::arena {
@@ -109,7 +110,8 @@ const model::IntentRules& intent_rules() {
   static const model::IntentRules rules{.compare = compare_consumers,
                                         .keep = register_newer_consumers,
                                         .consumers = list_consumers,
-                                        .lost_places = find_lost_places};
+                                        .lost_places = find_lost_places,
+                                        .place_from = place_from_backup};
   return rules;
 }
 

@@ -15,6 +15,7 @@
 #include "base/checksum.hpp"
 #include "io/publish.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 
 namespace varve::arena {
 
@@ -127,11 +128,12 @@ void state_lost_records(bool may_be_more, SalvageReport& report) {
   const std::uint64_t gone = report.lost.records + report.set_aside.records;
   if (gone != 0 || may_be_more) {
     model::add_consequence(
-        report, {"records_lost", model::Harm::lost,
-                 may_be_more ? model::Bound::at_least : model::Bound::exact, gone,
-                 "the new log lacks " + (gone == 0 ? "an unknown number of records"
-                                                   : (may_be_more ? "at least " : "") +
-                                                         model::count_of(gone, "record"))});
+        report,
+        model::consequence_of(
+            "records_lost", may_be_more ? model::Bound::at_least : model::Bound::exact, gone,
+            "the new log lacks " +
+                (gone == 0 ? "an unknown number of records"
+                           : (may_be_more ? "at least " : "") + model::count_of(gone, "record"))));
   }
 }
 
@@ -139,9 +141,11 @@ void state_lost_records(bool may_be_more, SalvageReport& report) {
 void state_unfinished_end(const StoreMap& map, NumberFate numbers, SalvageReport& report) {
   if (numbers.torn && !map.committed_end) {
     model::add_consequence(
-        report, {"end_unfinished", model::Harm::none, model::Bound::at_least, 0,
-                 "the log ends as after a crash, and has no note of its durable end; if something "
-                 "else shortened it, later records are lost"});
+        report,
+        model::consequence_of(
+            "end_unfinished", model::Bound::at_least, 0,
+            "the log ends as after a crash, and has no note of its durable end; if something "
+            "else shortened it, later records are lost"));
   }
 }
 
@@ -261,7 +265,6 @@ Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::Tre
 
 bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& report) {
   using model::Bound;
-  using model::Harm;
   if (!map.store_is_arena) {
     const bool is_damaged = report.verdict == Verdict::damaged;
     state_lost_records(report.absent_unknown || (report.unknown_records != 0 && is_damaged),
@@ -283,9 +286,10 @@ bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& repo
       (published > 1 || map.arena->identity_of(staged_pointer_name(map.live_name)).has_value());
   if (may_be_superseded) {
     model::add_consequence(
-        report, {"other_generation", Harm::wrong, Bound::at_most, report.kept.records,
-                 "the generation that is salvaged may be an older one, which has removed "
-                 "records and lacks later ones"});
+        report, model::consequence_of(
+                    "other_generation", Bound::at_most, report.kept.records,
+                    "the generation that is salvaged may be an older one, which has removed "
+                    "records and lacks later ones"));
   }
   const bool moved = numbers.lost || may_lack_files || report.set_aside.records != 0;
   const std::uint64_t gone = report.lost.records + report.set_aside.records;
@@ -296,16 +300,18 @@ bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& repo
   if (moved) {
     model::add_consequence(
         report,
-        {"numbers_change", Harm::changed, Bound::exact, report.kept.records,
-         "all records get new numbers, from " + std::to_string(first_new_number(map, report)) +
-             "; a reader that continues at an old number gets an error"});
+        model::consequence_of("numbers_change", Bound::exact, report.kept.records,
+                              "all records get new numbers, from " +
+                                  std::to_string(first_new_number(map, report)) +
+                                  "; a reader that continues at an old number gets an error"));
   } else if (report.verdict != Verdict::clean) {
     const std::string next = std::to_string(map.first_number() + report.kept.records);
     model::add_consequence(
-        report, {"numbers_stay", Harm::none, Bound::exact, report.kept.records,
-                 "all records keep their numbers" +
-                     (numbers.torn ? "; the number " + next + " of the unfinished one is used again"
-                                   : "")});
+        report, model::consequence_of("numbers_stay", Bound::exact, report.kept.records,
+                                      "all records keep their numbers" +
+                                          (numbers.torn ? "; the number " + next +
+                                                              " of the unfinished one is used again"
+                                                        : "")));
     state_unfinished_end(map, numbers, report);
   }
   return moved;

@@ -12,6 +12,7 @@
 #include "base/assert.hpp"
 #include "io/publish.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 
 namespace varve::arena {
 
@@ -153,14 +154,16 @@ void SalvagedPlaces::state_consequences(SalvageReport& report) const {
                     doubtful.size() == 1 ? "consumer " + *doubtful.front().as_text()
                                          : model::count_of(doubtful.size(), "consumer"),
                     doubtful.size() == 1 ? "it" : "each", model::count_of(most, "record"));
-    model::add_consequence(report, {"records_repeat", model::Harm::changed, model::Bound::at_most,
-                                    most, std::move(message), std::move(doubtful)});
+    model::add_consequence(report,
+                           model::consequence_of("records_repeat", model::Bound::at_most, most,
+                                                 std::move(message), std::move(doubtful)));
   }
   if (exact != 0) {
     model::add_consequence(
-        report, {"consumers_stay", model::Harm::none, model::Bound::exact, exact,
-                 fmt::format("each {}consumer keeps its position among the surviving records",
-                             most != 0 ? "other " : "")});
+        report, model::consequence_of(
+                    "consumers_stay", model::Bound::exact, exact,
+                    fmt::format("each {}consumer keeps its position among the surviving records",
+                                most != 0 ? "other " : "")));
   }
 }
 

@@ -16,6 +16,7 @@
 #include "engine/files/pinning_view.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 #include "model/lost_consumer.hpp"
 
 namespace varve::arena {
@@ -27,7 +28,7 @@ std::unexpected<Error> unusable_place(const PlaceFile& file, const std::string& 
   return fail(
       ErrorCode::damaged, k_consumer_place,
       fmt::format("consumer {0} cannot continue, because {1}; if the log itself is damaged, "
-                  "run `varve repair` first, and otherwise run `varve recover "
+                  "run `varve repair {2}` first, and otherwise run `varve recover "
                   "--rewind-consumer={0} {2}` to continue at the log's first record",
                   file.name, why, base::shell_word(path)),
       io::join(path, file.path()));
@@ -130,22 +131,22 @@ Result<WriteReport> rewind_consumer(const StoreMap& map, const std::string& name
       {file.path(), fmt::format("rewind to record {}", map.first_number()), 0, 0});
   const NumberedLog log = NumberedLog::of(map);
   if (const std::uint64_t count = records_from(log, log.first_number); count != 0) {
-    model::add_consequence(report.detail,
-                           {"records_repeat", model::Harm::changed, model::Bound::at_most, count,
-                            "the consumer repeats up to " + model::count_of(count, "record")});
+    model::add_consequence(
+        report.detail,
+        model::consequence_of("records_repeat", model::Bound::at_most, count,
+                              "the consumer repeats up to " + model::count_of(count, "record")));
   }
   return report;
 }
 
 // The consumer has taken every record before the place that a backup has saved. A truncation since
 // then lowers that place as it lowers any other, and the CRC exposes another history.
-Result<WriteReport> register_lost_consumer(const StoreMap& map, const std::string& name,
-                                           const io::Directory& backup, bool dry_run) {
+Result<model::PlaceFromBackup> register_lost_consumer(const StoreMap& map, const std::string& name,
+                                                      const io::Directory& backup, bool dry_run) {
   VARVE_TRY(require_bare_log(map));
   VARVE_ASSIGN(const auto places, read_places(backup));
   const NumberedLog log = NumberedLog::of(map);
-  WriteReport report;
-  report.dry_run = dry_run;
+  model::PlaceFromBackup out;
   SavedPlace initial;
   const auto older = std::ranges::find(places, name, &PlaceFile::name);
   const std::uint64_t truncations = truncations_of(log.generation).count();
@@ -159,10 +160,10 @@ Result<WriteReport> register_lost_consumer(const StoreMap& map, const std::strin
       initial.number = place->number;
       initial.crc_before = place->crc_before;
       initial.truncations = truncations;
-      report.detail.set("saved_place", older->number_in(log.generation));
+      out.saved = older->number_in(log.generation);
     }
   }
-  report.detail.set("place", std::max(initial.number, log.first_number));
+  out.number = std::max(initial.number, log.first_number);
   if (!dry_run) {
     VARVE_TRY(make_generation_durable(map));
     VARVE_TRY(lock_place(*map.arena, name, PlaceUse::resume, initial));
@@ -173,7 +174,7 @@ Result<WriteReport> register_lost_consumer(const StoreMap& map, const std::strin
       VARVE_TRY(set_registration_time(*map.arena, name, *time_ns));
     }
   }
-  return report;
+  return out;
 }
 
 Result<WriteReport> remove_consumer(const StoreMap& map, const std::string& name, bool dry_run) {
@@ -187,10 +188,11 @@ Result<WriteReport> remove_consumer(const StoreMap& map, const std::string& name
   if (const std::uint64_t count = records_from(log, place ? place->number : log.first_number);
       count != 0) {
     model::add_consequence(
-        report.detail, {"records_not_taken", model::Harm::changed,
-                        place ? model::Bound::exact : model::Bound::at_most, count,
-                        fmt::format("the log no longer keeps {}{} that the consumer has not taken",
-                                    place ? "" : "up to ", model::count_of(count, "record"))});
+        report.detail,
+        model::consequence_of(
+            "records_not_taken", place ? model::Bound::exact : model::Bound::at_most, count,
+            fmt::format("the log no longer keeps {}{} that the consumer has not taken",
+                        place ? "" : "up to ", model::count_of(count, "record"))));
   }
   if (!dry_run) {
     VARVE_ASSIGN(const auto locked, lock_place(*map.arena, name, PlaceUse::remove));
@@ -395,9 +397,20 @@ Result<WriteReport> change_consumer(io::FileSystem& files, const std::string& pa
   if (const auto from = request.options.find(model::k_place_from_option);
       from != request.options.end()) {
     VARVE_ASSIGN(const auto backup, files.open_directory(from->second));
-    return register_lost_consumer(map, rewound->second, *backup, request.dry_run);
+    VARVE_TRY(register_lost_consumer(map, rewound->second, *backup, request.dry_run));
+    WriteReport report;
+    report.dry_run = request.dry_run;
+    return report;
   }
   return rewind_consumer(map, rewound->second, request.dry_run);
+}
+
+Result<model::PlaceFromBackup> place_from_backup(io::FileSystem& files, const std::string& path,
+                                                 const std::string& backup,
+                                                 const std::string& name) {
+  VARVE_ASSIGN(const StoreMap map, map_bare_log(files, path));
+  VARVE_ASSIGN(const auto root, files.open_directory(backup));
+  return register_lost_consumer(map, name, *root, true);
 }
 
 Result<ConsumerSurvey> survey_consumers(io::FileSystem& files, const StoreMap& mapped) {

@@ -15,6 +15,7 @@
 #include "arena/log/consumer_file.hpp"
 #include "arena/log/record_index.hpp"
 #include "arena/read/store_map.hpp"
+#include "model/lost_consumer.hpp"
 #include "varve/store.hpp"
 
 namespace varve::arena {
@@ -62,6 +63,11 @@ Result<std::vector<WriteReport::Action>> fence_before_recovery(const StoreMap& m
 // consumer's place. The log's writer may be running, but the consumer may not (ErrorCode::locked).
 Result<WriteReport> change_consumer(io::FileSystem& files, const std::string& path,
                                     const WriteRequest& request);
+
+// Where change_consumer() would register `name` with model::k_place_from_option. Changes nothing.
+Result<model::PlaceFromBackup> place_from_backup(io::FileSystem& files, const std::string& path,
+                                                 const std::string& backup,
+                                                 const std::string& name);
 
 struct ConsumerSurvey {
   Json places = Json::object();   // by name: "place" and "lag", or "problem"

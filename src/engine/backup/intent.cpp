@@ -5,6 +5,7 @@
 
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
+#include "model/effect.hpp"
 
 namespace varve::model {
 
@@ -51,32 +52,37 @@ std::string lost_consumer_warning(const IntentChange& change, const Changes& sin
 Consequence consequence_of_intent(const IntentChange& change) {
   switch (change.kind) {
     case IntentChange::Kind::consumer_kept:
-      return {"consumer_kept", Harm::changed, Bound::exact, 1,
-              fmt::format("consumer {} is newer than the backup; it stays registered, and "
-                          "continues at the first record",
-                          change.name)};
+      return consequence_of(
+          "consumer_kept", Bound::exact, 1,
+          fmt::format("consumer {} is newer than the backup; it stays registered, and "
+                      "continues at the first record",
+                      change.name));
     case IntentChange::Kind::consumer_returns:
-      return {"consumer_returns", Harm::none, Bound::exact, 1,
-              fmt::format("consumer {} is registered again, so records wait for it; it may repeat "
-                          "those that it took after the backup",
-                          change.name)};
+      return consequence_of(
+          "consumer_returns", Bound::exact, 1,
+          fmt::format("consumer {} is registered again, so records wait for it; it may repeat "
+                      "those that it took after the backup",
+                      change.name));
     case IntentChange::Kind::consumer_repeats:
-      return {"records_repeat", Harm::changed, Bound::at_least, 0,
-              fmt::format("consumer {} goes back to its place in the backup, so it may repeat "
-                          "records",
-                          change.name)};
+      return consequence_of(
+          "records_repeat", Bound::at_least, 0,
+          fmt::format("consumer {} goes back to its place in the backup, so it may repeat "
+                      "records",
+                      change.name));
     case IntentChange::Kind::consumers_unknown:
-      return {"consumers_unknown", Harm::lost, Bound::at_least, 0,
-              "the log's consumers cannot be listed; open any that is newer than the backup before "
-              "you drop records, or it skips them"};
+      return consequence_of(
+          "consumers_unknown", Bound::at_least, 0,
+          "the log's consumers cannot be listed; open any that is newer than the backup before "
+          "you drop records, or it skips them");
     case IntentChange::Kind::policies_unknown:
-      return {"policy_changes", Harm::changed, Bound::at_least, 0,
-              "the policies cannot be compared, so a later pause or limit may end; check them with "
-              "`varve job policy` before you start a worker"};
+      return consequence_of(
+          "policy_changes", Bound::at_least, 0,
+          "the policies cannot be compared, so a later pause or limit may end; check them with "
+          "`varve job policy` before you start a worker");
     case IntentChange::Kind::policy:
       break;
   }
-  return {"policy_changes", Harm::changed, Bound::exact, 1, policy_change_text(change)};
+  return consequence_of("policy_changes", Bound::exact, 1, policy_change_text(change));
 }
 
 }  // namespace varve::model

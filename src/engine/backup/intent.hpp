@@ -4,11 +4,13 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "engine/replace/store_history.hpp"
+#include "model/lost_consumer.hpp"
 #include "varve/consequence.hpp"
 #include "varve/store.hpp"
 
@@ -43,6 +45,10 @@ struct LostPlace {
   std::string rewind_option;  // of the format's recovery; it takes the consumer's name
 };
 
+// Takes the path of an earlier copy of a store. Returns the words for what the store has lost of
+// that copy's intent and still needs, or else an empty text.
+using LostIntent = std::function<Result<std::string>(const std::string& copy)>;
+
 struct IntentRules {
   // Takes the roots of the two. What cannot be read is a change of an `unknown` kind, because a
   // damaged store must still be restored.
@@ -50,9 +56,15 @@ struct IntentRules {
                                        const io::Directory& store) = nullptr;
   // Durably adds to the restored copy what must outlive the restore. May be null.
   Result<void> (*keep)(io::Directory& restored, std::span<const IntentChange> changes) = nullptr;
-  // These take the root of a store, and are both null for a format without consumers.
+  // These are all null for a format without consumers.
   Result<std::vector<std::string>> (*consumers)(const io::Directory& store) = nullptr;
   std::vector<LostPlace> (*lost_places)(const io::Directory& store) = nullptr;
+  Result<PlaceFromBackup> (*place_from)(io::FileSystem& files, const std::string& store,
+                                        const std::string& backup,
+                                        const std::string& consumer) = nullptr;
+  // For a side file that a writer creates again if it is missing, so that only its content shows a
+  // loss. `files` must outlive the result. May be null.
+  LostIntent (*watch_for_loss)(io::FileSystem& files, const std::string& store) = nullptr;
 };
 
 // The differences between the stores at the two paths, in order of name.

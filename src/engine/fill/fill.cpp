@@ -429,7 +429,7 @@ Result<SalvageReport> FilledStore::copy_exactly(const SalvageRequest& request,
   planned.consequences.clear();
   planned.other_ways.clear();
   for (const Consequence& one : survey_.report->consequences) {
-    if (rules_.outlasts_rewrite(one.code)) {
+    if (rules_.outlasts_rewrite(one)) {
       add_consequence(planned, one);
     }
   }

@@ -104,7 +104,7 @@ bool improves_side_file(const Offer& offer, bool was_missing, const FillSurvey& 
 
 bool needs_no_rewrite(const FillRules& rules, const FillSurvey& survey) {
   const auto is_unavoidable = [&](const Consequence& one) {
-    return one.harm == Harm::none || rules.outlasts_rewrite(one.code);
+    return one.harm == Harm::none || rules.outlasts_rewrite(one);
   };
   return keeps_every_byte(survey) &&
          std::ranges::all_of(survey.report->consequences, is_unavoidable);

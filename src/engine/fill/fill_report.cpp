@@ -6,6 +6,7 @@
 #include "engine/fill/filled_store.hpp"
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
+#include "model/effect.hpp"
 #include "model/make_finding.hpp"
 
 namespace varve::model {
@@ -135,8 +136,9 @@ void FilledStore::describe(SalvageReport& report) const {
                                                            !format_.descriptor().entries.empty());
   if (!is_all_made_good() && !is_accounted_for && !announces_harm(report)) {
     add_consequence(
-        report, {"unreadable_bytes", Harm::lost, Bound::at_least, 0,
-                 "no record is known to be lost, but the unreadable sectors may have had some"});
+        report, consequence_of(
+                    "unreadable_bytes", Bound::at_least, 0,
+                    "no record is known to be lost, but the unreadable sectors may have had some"));
   }
   if (!unreadable.empty()) {
     report.detail.set("unreadable", std::move(unreadable));
@@ -153,27 +155,31 @@ void FilledStore::describe_fill(SalvageReport& report) const {
     filled.push_back(offer_json(offer));
     const EntryRule* const rule = rule_for(format_.descriptor().entries, offer.file);
     if (offer.may_undo_intent && rule != nullptr && rule->role == SideRole::evidence) {
-      add_consequence(report,
-                      {"gaps_return", Harm::changed, Bound::at_least, 0,
-                       offer.file + " gets the copy's gaps, even any that you have removed since"});
+      add_consequence(
+          report, consequence_of(
+                      "gaps_return", Bound::at_least, 0,
+                      offer.file + " gets the copy's gaps, even any that you have removed since"));
     } else if (offer.may_undo_intent) {
-      add_consequence(report, {"policy_changes", Harm::changed, Bound::at_least, 0,
-                               "any change to " + offer.file + " since the copy is undone"});
+      add_consequence(report,
+                      consequence_of("policy_changes", Bound::at_least, 0,
+                                     "any change to " + offer.file + " since the copy is undone"));
     }
     if (offer.loses_newer_gaps) {
       add_consequence(
-          report,
-          {"newer_gaps_lost", Harm::changed, Bound::at_least, 0,
-           offer.file + " is that of the copy, so readers pass any newer gap without a warning"});
+          report, consequence_of(
+                      "newer_gaps_lost", Bound::at_least, 0,
+                      offer.file +
+                          " is that of the copy, so readers pass any newer gap without a warning"));
     }
     if (offer.loses_gap_bounds) {
-      add_consequence(report, {"gap_bounds_lost", Harm::changed, Bound::at_least, 0,
-                               offer.file + " gets a gap without bounds for each damaged line"});
+      add_consequence(
+          report, consequence_of("gap_bounds_lost", Bound::at_least, 0,
+                                 offer.file + " gets a gap without bounds for each damaged line"));
     }
     if (rule != nullptr && rule->role == SideRole::progress) {
-      add_consequence(report, {"records_repeat", Harm::changed, Bound::at_least, 0, offer.note});
+      add_consequence(report, consequence_of("records_repeat", Bound::at_least, 0, offer.note));
     } else if (!offer.note.empty() && notes.insert(offer.note).second) {
-      add_consequence(report, {"follow_up", Harm::none, Bound::exact, 1, offer.note});
+      add_consequence(report, consequence_of("follow_up", Bound::exact, 1, offer.note));
     }
   }
   // A reason is given only for what is still lacking.
@@ -189,16 +195,18 @@ void FilledStore::describe_fill(SalvageReport& report) const {
   }
   if (const std::uint64_t count = outcome_.untaken_records;
       count != 0 && !is_exact_ && !announces_harm(report)) {
-    add_consequence(report,
-                    {"copy_has_more", Harm::lost, Bound::at_most, count,
-                     "the store lacks " + count_of(count, "record") +
-                         " of the copy; unless they were removed on purpose, they are lost"});
+    add_consequence(
+        report,
+        consequence_of("copy_has_more", Bound::at_most, count,
+                       "the store lacks " + count_of(count, "record") +
+                           " of the copy; unless they were removed on purpose, they are lost"));
   }
   if (const std::uint64_t count = outcome_.unproven_bytes; count != 0) {
     add_consequence(
-        report, {"unproven_fill", Harm::wrong, Bound::at_most, count,
-                 count_of(count, "unproven byte") +
-                     " may be of another history, and later records may be missing after them"});
+        report, consequence_of(
+                    "unproven_fill", Bound::at_most, count,
+                    count_of(count, "unproven byte") +
+                        " may be of another history, and later records may be missing after them"));
   }
   report.detail.set("fill", Json::object()
                                 .set("complete", outcome_.is_complete)

@@ -153,8 +153,8 @@ struct FillRules {
   virtual std::uint64_t intact_records(const SalvageReport&) const { return 0; }
   // Whether the finding is about a check that covers its whole file, and so every filled byte.
   virtual bool covers_whole_file(const Finding&) const { return false; }
-  // Whether the consequence with this code stays even if the store's files are rewritten.
-  virtual bool outlasts_rewrite(std::string_view) const { return false; }
+  // Whether the consequence stays even if the store's files are rewritten.
+  virtual bool outlasts_rewrite(const Consequence&) const { return false; }
 
   // The side files that the log depends on. Those of engine/backup/side_files.hpp come later.
   virtual Result<std::vector<SideFile>> side_files(const FillWork&) const {

@@ -4,11 +4,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/words.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/function_sink.hpp"
 #include "model/beyond_salvage.hpp"
 #include "model/descriptor.hpp"
+#include "model/effect.hpp"
 
 namespace varve::model {
 
@@ -48,7 +48,7 @@ bool loses_no_record(const SalvageReport& report) {
   const bool omits_bytes = report.missing_bytes() != 0 || report.unknown_records != 0 ||
                            report.absent_bytes != 0 || report.absent_unknown;
   const auto leaves_doubt = [](const Consequence& one) {
-    return base::lists_word("end_unfinished entries_from_backup", one.code);
+    return is_effect(one, "end_unfinished") || is_effect(one, "entries_from_backup");
   };
   if (omits_bytes && std::ranges::any_of(report.consequences, leaves_doubt)) {
     return false;
@@ -63,8 +63,11 @@ Result<SalvageTrial> try_salvage(const Format& format, std::shared_ptr<SalvageSo
                                  SalvageRequest request, FindingSink* findings) {
   SalvageFaults faults(format);
   FindingTap tap(findings, [&faults](const Finding& finding) { faults.add(finding); });
-  VARVE_ASSIGN(SalvageReport report, source->salvage(request, tap));
-  return SalvageTrial{std::move(source), std::move(request), std::move(report), std::move(faults)};
+  SalvageRequest asking = request;
+  const auto facts = ask_for_facts(asking);
+  VARVE_ASSIGN(SalvageReport report, source->salvage(asking, tap));
+  return SalvageTrial{std::move(source), std::move(request), std::move(report), std::move(faults),
+                      std::move(*facts)};
 }
 
 }  // namespace varve::model

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "engine/other_reading.hpp"
+#include "engine/salvage_context.hpp"
 #include "varve/salvage.hpp"
 #include "varve/store.hpp"
 
@@ -44,6 +45,7 @@ struct SalvageTrial {
   SalvageRequest request;
   SalvageReport report;
   SalvageFaults faults;
+  SalvageFacts facts = {};
 };
 
 // Whether a salvage gives up nothing, by the consequences that it states. The caller must also know

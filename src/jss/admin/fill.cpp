@@ -23,6 +23,7 @@
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/segment_file.hpp"
 #include "jss/write/compaction_note.hpp"
+#include "model/effect.hpp"
 
 namespace varve::jss {
 
@@ -287,7 +288,9 @@ struct ArchiveFillRules final : model::LogFillRules {
   bool covers_whole_file(const Finding& finding) const override {
     return finding.code == k_verify_mismatch;
   }
-  bool outlasts_rewrite(std::string_view code) const override { return code == "start_lost"; }
+  bool outlasts_rewrite(const Consequence& one) const override {
+    return model::is_effect(one, "start_lost");
+  }
   std::string_view blind_spots() const override {
     return "An archive cannot always show that its newest rows or its oldest segments were "
            "deleted. An exporter that had read the newest then stops with exit code 66, until a "

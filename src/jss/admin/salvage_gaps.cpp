@@ -7,6 +7,7 @@
 #include <map>
 #include <ranges>
 
+#include "engine/salvage_context.hpp"
 #include "jss/admin/salvage_bounds.hpp"
 #include "jss/read/deep_verify.hpp"
 #include "jss/read/gap_notes.hpp"
@@ -16,6 +17,7 @@
 #include "jss/write/compaction_note.hpp"
 #include "jss/write/record_note.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 #include "model/lost_records.hpp"
 
 namespace varve::jss {
@@ -399,9 +401,8 @@ Result<void> record_new_gaps(const Archive& log, std::span<const model::Gap> gap
 }
 
 void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
-                          SalvageReport& report) {
+                          const SalvageRequest& request, SalvageReport& report) {
   using model::Bound;
-  using model::Harm;
   const std::uint64_t lost = report.lost.records;
   const bool is_unknown = report.unknown_records != 0 || (report.absent_unknown && !gaps.empty());
   if (report.verdict == Verdict::damaged && (lost != 0 || is_unknown)) {
@@ -409,12 +410,16 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
     if (const std::uint64_t most = lost == 0 ? numbers_in_gaps(gaps) : 0; most != 0) {
       amount = "up to " + model::count_of(most, "row");
       report.detail.set("max_lost_records", most);
+      if (const auto& facts = model::context_of(request).facts) {
+        facts->max_lost_records = most;
+      }
     }
     model::add_consequence(
-        report, {"records_lost", Harm::lost, is_unknown ? Bound::at_least : Bound::exact, lost,
-                 fmt::format("{}{} {} be missing; if one is a deletion, its record stays live",
-                             is_unknown && lost != 0 ? "at least " : "", amount,
-                             lost != 0 || report.unknown_records != 0 ? "will" : "may")});
+        report, model::consequence_of(
+                    "records_lost", is_unknown ? Bound::at_least : Bound::exact, lost,
+                    fmt::format("{}{} {} be missing; if one is a deletion, its record stays live",
+                                is_unknown && lost != 0 ? "at least " : "", amount,
+                                lost != 0 || report.unknown_records != 0 ? "will" : "may")));
   } else if (report.verdict == Verdict::torn && gaps.empty()) {
     model::add_consequence(report, unfinished_end());
   }
@@ -426,31 +431,34 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
   if (const std::size_t count = closed.size(); count != 0) {
     model::add_consequence(
         report,
-        {"gaps", Harm::delayed, Bound::exact, count,
-         fmt::format(
-             "the archive will list {}, before which followers and exporters stop until "
-             "you pass --allow-gap{}",
-             model::count_of(count, "new gap"),
-             is_recording(log) ? "; `varve record --refetch gaps` repairs the records" : ""),
-         std::move(closed)});
+        model::consequence_of(
+            "gaps", Bound::exact, count,
+            fmt::format(
+                "the archive will list {}, before which followers and exporters stop until "
+                "you pass --allow-gap{}",
+                model::count_of(count, "new gap"),
+                is_recording(log) ? "; `varve record --refetch gaps` repairs the records" : ""),
+            std::move(closed)));
   }
   if (const std::size_t count = open.size(); count != 0) {
     model::add_consequence(
-        report,
-        {"end_lost", Harm::delayed, Bound::exact, count,
-         is_recording(log) ? "the archive will list its end as a gap, until the next `varve "
-                             "record` fetches those events again; an exporter that had read them "
-                             "stops with exit code 66 until then"
-                           : "the archive will list its end as a gap of unknown length",
-         std::move(open)});
+        report, model::consequence_of(
+                    "end_lost", Bound::exact, count,
+                    is_recording(log)
+                        ? "the archive will list its end as a gap, until the next `varve "
+                          "record` fetches those events again; an exporter that had read them "
+                          "stops with exit code 66 until then"
+                        : "the archive will list its end as a gap of unknown length",
+                    std::move(open)));
   }
 }
 
 Consequence unfinished_end() {
-  return {"end_unfinished", model::Harm::none, model::Bound::at_least, 0,
-          "the archive ends as after a crash, which loses no acknowledged row; if something "
-          "else shortened it, later rows are lost without a gap, and an exporter that had read "
-          "them stops with exit code 66 until a recorder has fetched them again"};
+  return model::consequence_of(
+      "end_unfinished", model::Bound::at_least, 0,
+      "the archive ends as after a crash, which loses no acknowledged row; if something "
+      "else shortened it, later rows are lost without a gap, and an exporter that had read "
+      "them stops with exit code 66 until a recorder has fetched them again");
 }
 
 }  // namespace varve::jss

@@ -32,7 +32,7 @@ Result<void> record_new_gaps(const Archive& log, std::span<const model::Gap> gap
 
 // Adds the lost records and the new gaps to the report's consequences.
 void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
-                          SalvageReport& report);
+                          const SalvageRequest& request, SalvageReport& report);
 // What the repair of a torn tail cannot know.
 Consequence unfinished_end();
 

@@ -17,6 +17,7 @@
 #include "jss/read/server_database.hpp"
 #include "jss/read/server_directory.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 
 namespace varve::jss {
 
@@ -53,11 +54,12 @@ Result<std::optional<std::uint64_t>> judge_ends(Archive& log, const SalvageReque
       absent_bytes = absent_bytes.value_or(0);
       continue;
     }
-    model::add_consequence(report,
-                           {"start_lost", model::Harm::lost, model::Bound::at_least, 0,
-                            "the rows before " + end.file +
-                                " stay missing, as after retention: a reader that still needs them "
-                                "stops, and a new database lacks their records"});
+    model::add_consequence(
+        report, model::consequence_of(
+                    "start_lost", model::Bound::at_least, 0,
+                    "the rows before " + end.file +
+                        " stay missing, as after retention: a reader that still needs them "
+                        "stops, and a new database lacks their records"));
   }
   return absent_bytes;
 }
@@ -119,7 +121,7 @@ Result<SalvageReport> salvage_logs(io::FileSystem& files, const std::string& pat
   }
   report.verdict = findings.verdict();
   report.detail.set("segments", segments).set("emptied_blocks", emptied_blocks);
-  add_gap_consequences(*logs.front(), gaps, report);
+  add_gap_consequences(*logs.front(), gaps, request, report);
   return report;
 }
 

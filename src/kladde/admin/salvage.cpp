@@ -269,8 +269,8 @@ class Salvage {
     if (damage_ && is_compared()) {
       CheckedPages pages(*source_.file, world_, journal.sums);
       pages.add_repairs(journal.repairs);
-      compare_with_restore(files_, model::context_of(request_).compared_backup, source_,
-                           {pages, world_, state}, journal_.records, *damage_, report_);
+      compare_with_restore(files_, model::context_of(request_), source_, {pages, world_, state},
+                           journal_.records, *damage_, report_);
     }
     return {};
   }

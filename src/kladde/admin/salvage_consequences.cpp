@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "kladde/admin/salvage_consequences.hpp"
 
+#include "engine/salvage_context.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 
 namespace varve::kladde {
 
@@ -9,7 +11,6 @@ namespace {
 
 using model::Bound;
 using model::count_of;
-using model::Harm;
 
 std::string entries_text(std::uint64_t count) { return count_of(count, "entry", "entries"); }
 
@@ -23,8 +24,8 @@ std::uint64_t entries_of_other(const SalvageSource& source) {
   return damage ? damage->entries : 0;
 }
 
-void state_lost_entries(const SalvageSource& source, const ValueDamage& damage, bool drops,
-                        SalvageReport& report) {
+void state_lost_entries(const SalvageSource& source, const ValueDamage& damage,
+                        const SalvageRequest& request, SalvageReport& report) {
   Json::Array named;
   Json::Array reset;
   Json::Array invented;
@@ -44,28 +45,28 @@ void state_lost_entries(const SalvageSource& source, const ValueDamage& damage, 
       !damage.examined || !reset.empty() || !source.taken.table_whole ||
       (source.load.generation == Generation::older && !source.older_is_complete);
   const std::uint64_t other = is_uncounted ? entries_of_other(source) : 0;
-  const auto add = [&](const char* code, Harm harm, Bound bound, std::uint64_t count,
-                       std::string message, Json::Array items = {}) {
+  const auto add = [&](model::Effect effect, Bound bound, std::uint64_t count, std::string message,
+                       Json::Array items = {}) {
     if (count != 0) {
-      model::add_consequence(report,
-                             {code, harm, bound, count, std::move(message), std::move(items)});
+      model::add_consequence(report, model::consequence_of(effect, bound, count, std::move(message),
+                                                           std::move(items)));
     }
   };
   if (damage.needs_backup != nullptr) {
-    add("document_unusable", Harm::wrong, Bound::at_least, 1,
+    add("document_unusable", Bound::at_least, 1,
         std::string("the copy may not open, because ") + damage.needs_backup +
             "; restore a backup if no other way helps");
-  } else if (!drops) {
-    add("damaged_values_kept", Harm::wrong, Bound::exact, damage.values.size(),
+  } else if (!request.options.contains("drop-damaged")) {
+    add("damaged_values_kept", Bound::exact, damage.values.size(),
         "the copy keeps the damage in " + count_of(damage.values.size(), "place") +
             ", so it has wrong values or does not open");
   } else {
-    add("values_reset", Harm::wrong, Bound::exact, invented.size(),
+    add("values_reset", Bound::exact, invented.size(),
         "the copy has wrong values in " + count_of(invented.size(), "field") +
             ", which cannot be dropped and so become zero or empty",
         invented);
   }
-  add("entries_lost", Harm::lost, Bound::exact, named.size(),
+  add("entries_lost", Bound::exact, named.size(),
       "the document loses " + entries_text(named.size()), named);
   const std::vector<std::string>& missing = damage.only_in_backup;
   std::string unnamed =
@@ -74,26 +75,27 @@ void state_lost_entries(const SalvageSource& source, const ValueDamage& damage, 
     unnamed += "; it will lack " + entries_text(missing.size()) +
                " of the backup, either lost or deleted since";
   }
-  add("unnamed_entries_lost", Harm::lost, Bound::at_most, nameless, std::move(unnamed),
+  add("unnamed_entries_lost", Bound::at_most, nameless, std::move(unnamed),
       Json::Array(missing.begin(), missing.end()));
-  add("fields_lost", Harm::lost, Bound::at_least, reset.size(),
+  add("fields_lost", Bound::at_least, reset.size(),
       "the document loses the contents of " + count_of(reset.size(), "field") +
           ", with an unknown number of entries",
       reset);
-  add("entries_from_backup", Harm::changed, Bound::at_most, damage.from_backup.size(),
+  add("entries_from_backup", Bound::at_most, damage.from_backup.size(),
       entries_text(damage.from_backup.size()) + " will be taken from " + damage.backup +
           ", which undoes any later change to them; a deleted one may return in place of a newer "
           "one",
       Json::Array(damage.from_backup.begin(), damage.from_backup.end()));
   if (!damage.from_backup.empty() || damage.has_types_from_backup) {
-    report.detail.set("taken_from", damage.backup);
+    model::state_taken_from(damage.backup, request, report);
   }
   const std::uint64_t more = other - std::min(other, damage.entries);
-  add("entries_of_other_state", Harm::lost, Bound::at_most, more,
+  add("entries_of_other_state", Bound::at_most, more,
       "the document lacks " + entries_text(more) + " that the file's other state shows");
   if (damage.examined) {
-    model::add_consequence(report, {"entries_kept", Harm::none, Bound::exact, kept,
-                                    "the document keeps " + entries_text(kept)});
+    model::add_consequence(report,
+                           model::consequence_of("entries_kept", Bound::exact, kept,
+                                                 "the document keeps " + entries_text(kept)));
   }
 }
 
@@ -119,14 +121,15 @@ void offer_other_ways(const SalvageSource& source, const SalvageRequest& request
 
 void state_consequences(const SalvageSource& source, const SalvageRequest& request,
                         const SalvageFindings& found, SalvageReport& report) {
-  const auto add_unknown = [&](const char* code, const char* message) {
-    model::add_consequence(report, {code, Harm::lost, Bound::at_least, 0, message});
+  const auto add_unknown = [&](model::Effect effect, const char* message) {
+    model::add_consequence(report, model::consequence_of(effect, Bound::at_least, 0, message));
   };
   if (found.damage != nullptr) {
-    state_lost_entries(source, *found.damage, request.options.contains("drop-damaged"), report);
+    state_lost_entries(source, *found.damage, request, report);
   } else if (const std::uint64_t count = found.zeroed_allocations; count != 0) {
-    model::add_consequence(report, {"allocations_zeroed", Harm::lost, Bound::exact, count,
-                                    "the copy has zeros in " + count_of(count, "allocation")});
+    model::add_consequence(
+        report, model::consequence_of("allocations_zeroed", Bound::exact, count,
+                                      "the copy has zeros in " + count_of(count, "allocation")));
   }
   if (!source.taken.table_whole) {
     add_unknown("values_outdated",
@@ -135,16 +138,19 @@ void state_consequences(const SalvageSource& source, const SalvageRequest& reque
     // shows which those are, so parts of several states can meet in one entry.
     if (source.taken.world.header.schema_table != 0) {
       model::add_consequence(
-          report, {"values_may_be_wrong", Harm::wrong, Bound::at_least, 0,
-                   "the copy may have wrong values, even those of another key, and nothing shows "
-                   "which; restore a backup if you have one"});
+          report,
+          model::consequence_of(
+              "values_may_be_wrong", Bound::at_least, 0,
+              "the copy may have wrong values, even those of another key, and nothing shows "
+              "which; restore a backup if you have one"));
     }
   }
   if (source.load.generation == Generation::older && !source.older_is_complete) {
     if (const std::uint64_t count = source.undone_records; count != 0) {
       model::add_consequence(
-          report, {"changes_undone", Harm::lost, Bound::at_most, count,
-                   "the older state lacks the latest changes, up to " + count_of(count, "write")});
+          report, model::consequence_of("changes_undone", Bound::at_most, count,
+                                        "the older state lacks the latest changes, up to " +
+                                            count_of(count, "write")));
     } else {
       add_unknown("changes_undone", "the older state may lack the latest changes");
     }
@@ -153,8 +159,8 @@ void state_consequences(const SalvageSource& source, const SalvageRequest& reque
   }
   if (!report.consequences.empty()) {
     if (found.is_empty && (found.damage == nullptr || !found.damage->examined)) {
-      model::add_consequence(report,
-                             {"entries_kept", Harm::none, Bound::exact, 0, "the copy is empty"});
+      model::add_consequence(
+          report, model::consequence_of("entries_kept", Bound::exact, 0, "the copy is empty"));
     }
     offer_other_ways(source, request, found.damage != nullptr, report);
   }

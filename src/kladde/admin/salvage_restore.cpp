@@ -7,16 +7,13 @@
 
 #include "kladde/admin/salvage_overlay.hpp"
 #include "kladde/codec/record_count.hpp"
-#include "model/repair_plan.hpp"
+#include "model/effect.hpp"
 
 namespace varve::kladde {
 
 namespace {
 
-struct UndoneChanges {
-  std::vector<std::string> paths = {};
-  bool is_complete = false;
-};
+using UndoneChanges = model::SalvageFacts::UndoneChanges;
 
 struct SavedValue {
   std::vector<ValueDigest> digests = {};
@@ -151,17 +148,21 @@ std::optional<std::uint64_t> count_dropped(const ValueDamage& damage) {
 
 }  // namespace
 
-void compare_with_restore(io::FileSystem& files, const std::string& backup,
+void compare_with_restore(io::FileSystem& files, const model::SalvageContext& context,
                           const SalvageSource& source, const DocumentBytes& own,
                           std::uint64_t journal_records, const ValueDamage& salvaged,
                           SalvageReport& report) {
-  const auto saved = read_saved_value(files, backup, source, own, journal_records, salvaged);
+  const auto saved =
+      read_saved_value(files, context.compared_backup, source, own, journal_records, salvaged);
   if (saved) {
-    const std::vector<std::string>& paths = saved->undone.paths;
-    report.detail.set("undone_by_restore", Json::Array(paths.begin(), paths.end()))
-        .set("is_comparison_complete", saved->undone.is_complete &&
-                                           report.verdict == Verdict::clean &&
-                                           !report.absent_unknown);
+    UndoneChanges undone = saved->undone;
+    undone.is_complete =
+        undone.is_complete && report.verdict == Verdict::clean && !report.absent_unknown;
+    report.detail.set("undone_by_restore", Json::Array(undone.paths.begin(), undone.paths.end()))
+        .set("is_comparison_complete", undone.is_complete);
+    if (context.facts) {
+      context.facts->undone_by_restore = std::move(undone);
+    }
   }
   if (!saved || !salvaged.examined) {
     return;
@@ -176,14 +177,16 @@ void compare_with_restore(io::FileSystem& files, const std::string& backup,
       saved->is_newer ? only_saved + differing : std::min(only_saved, dropped.value_or(only_saved));
   const std::uint64_t undone = only_saved + differing - regained;
   using model::count_of;
+  model::add_consequence(report,
+                         model::consequence_of("restore_undoes", model::Bound::at_least, undone,
+                                               "the restore undoes the changes to " +
+                                                   count_of(undone, "entry", "entries") +
+                                                   ", and to any that are damaged"));
   model::add_consequence(
-      report, {model::k_restore_undoes, model::Harm::lost, model::Bound::at_least, undone,
-               "the restore undoes the changes to " + count_of(undone, "entry", "entries") +
-                   ", and to any that are damaged"});
-  model::add_consequence(
-      report, {model::k_restore_regains, model::Harm::none, model::Bound::at_most, regained,
-               "the restore brings back up to " + count_of(regained, "entry", "entries") +
-                   " that a salvage loses"});
+      report,
+      model::consequence_of("entries_regained", model::Bound::at_most, regained,
+                            "the restore brings back up to " +
+                                count_of(regained, "entry", "entries") + " that a salvage loses"));
 }
 
 }  // namespace varve::kladde

@@ -11,6 +11,7 @@
 #include "kladde/commands/view.hpp"
 #include "kladde/state/span_world.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 
 namespace varve::kladde {
 
@@ -50,8 +51,9 @@ Result<SalvageReport> salvage_span_file(io::FileSystem& files, const std::string
           output, report, model::reader_of(*file), "journal-end",
           model::make_range({}, copy.blank_begin, copy.blank_end - copy.blank_begin, "journal end",
                             Fate::lost, word::torn_tail)));
-      model::add_consequence(report, {"changes_undone", model::Harm::lost, model::Bound::at_least,
-                                      0, "an unknown number of the latest changes may be lost"});
+      model::add_consequence(
+          report, model::consequence_of("changes_undone", model::Bound::at_least, 0,
+                                        "an unknown number of the latest changes may be lost"));
     }
     if (copy.blank_end < copy.length) {
       report.add(model::make_range({}, copy.blank_end, copy.length - copy.blank_end, "pages"));

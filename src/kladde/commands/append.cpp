@@ -9,6 +9,7 @@
 #include "kladde/read/lost_header.hpp"
 #include "kladde/write/store_core.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 
 namespace varve::kladde {
 
@@ -187,10 +188,11 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
   VARVE_ASSIGN(const bool hides, may_hide_newer_state(*file, *world, journal));
   if (hides) {
     report.detail.set("newer_header", "corrupt: its changes are missing from this state");
-    model::add_consequence(report.detail,
-                           {"changes_undone", model::Harm::lost, model::Bound::at_least, 0,
-                            "an unknown number of the latest changes may be lost; `varve repair` "
-                            "may recover them"});
+    model::add_consequence(
+        report.detail,
+        model::consequence_of("changes_undone", model::Bound::at_least, 0,
+                              "an unknown number of the latest changes may be lost; `varve repair` "
+                              "may recover them"));
   }
   if (journal.transactions == 0 && !journal.went_on) {
     return report;

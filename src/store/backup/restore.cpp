@@ -23,6 +23,7 @@
 #include "io/join.hpp"
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
+#include "model/effect.hpp"
 #include "model/job_queue_format.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/restore_places.hpp"
@@ -335,15 +336,15 @@ class Restorer {
     }
     if (const auto older = static_cast<std::uint64_t>(std::ranges::count(
             source_.catalogue.files, true, &model::ListedFile::before_compaction))) {
-      consequences_.push_back({"follow_up", model::Harm::none, model::Bound::exact, older,
-                               "a compaction is due: deleted records remain in " +
-                                   model::count_of(older, "segment") +
-                                   " until you run `varve compact`"});
+      consequences_.push_back(model::consequence_of(
+          "follow_up", model::Bound::exact, older,
+          "a compaction is due: deleted records remain in " + model::count_of(older, "segment") +
+              " until you run `varve compact`"));
     }
     if (guard_ != nullptr && has_index(request_.target) && !has_index(source_.store)) {
-      consequences_.push_back(
-          {"follow_up", model::Harm::none, model::Bound::exact, 1,
-           "the backup has no index, so lookups are slow until you run `varve index`"});
+      consequences_.push_back(model::consequence_of(
+          "follow_up", model::Bound::exact, 1,
+          "the backup has no index, so lookups are slow until you run `varve index`"));
     }
     if (request_.announce && !request_.write.dry_run) {
       request_.announce(consequences_detail());

@@ -11,6 +11,8 @@
 #include "engine/fill/fill.hpp"
 #include "engine/replace/legacy_notes.hpp"
 #include "io/join.hpp"
+#include "model/cursor.hpp"
+#include "model/effect.hpp"
 #include "model/lost_header_file.hpp"
 #include "store/backup/backup_series.hpp"
 #include "store/backup/compare_copies.hpp"
@@ -106,8 +108,11 @@ void warn_of_earlier_loss(const RepairSubject& store, const model::StoreHistory&
           "repair it with the backups; otherwise, ";
     }
     if (backup.verified || !warning) {
-      warning = {is_kept && !is_unreviewed ? "backup_has_more" : "earlier_loss", Harm::none,
-                 Bound::at_least, 0, text + way_back_to(store, backup)};
+      constexpr model::Effect k_has_more = "backup_has_more";
+      constexpr model::Effect k_earlier_loss = "earlier_loss";
+      warning = model::consequence_of(is_kept && !is_unreviewed ? k_has_more : k_earlier_loss,
+                                      Bound::at_least, 0, text + way_back_to(store, backup));
+      warning->harm = Harm::none;  // it is not this repair that loses them
     }
     if (backup.verified) {
       break;
@@ -134,25 +139,48 @@ Result<void> warn_of_lost_header(const RepairSubject& store, RepairPlan& plan) {
     });
     if (backup != store.backups.end() && !backup->changes.has_event &&
         compare_with_plan(store, plan, *backup) != Succession::contained) {
-      plan.passed_over.push_back(
-          {"earlier_loss", Harm::none, Bound::at_least, 0,
-           backup->path + " may have entries that were lost with a header, as " + saved +
-               " shows; to accept that, delete that file; " + way_back_to(store, *backup)});
+      plan.passed_over.push_back(model::consequence_of(
+          "earlier_loss", Bound::at_least, 0,
+          backup->path + " may have entries that were lost with a header, as " + saved +
+              " shows; to accept that, delete that file; " + way_back_to(store, *backup)));
       break;
     }
   }
   return {};
 }
 
+// It takes the plan's own harm and comes first, so that no long plan leaves it out.
+void add_first_warning(std::string message, RepairPlan& plan) {
+  Consequence warning =
+      model::consequence_of("earlier_loss", Bound::at_least, 0, std::move(message));
+  warning.harm = plan.report.harm();
+  plan.report.consequences.insert(plan.report.consequences.begin(), std::move(warning));
+}
+
+// False also if damage hides the answer. A document always has a value.
+bool has_no_record(const RepairSubject& store, const std::string& copy) {
+  const auto view = store.format.open(store.files, copy, store.open);
+  if (!view || store.traits().counts_entries) {
+    return false;
+  }
+  const auto extent = model::read_extent(**view);
+  // A log whose records were all dropped has been in use.
+  if (!extent || (extent->first > 1 && !store.traits().holds_jobs)) {
+    return false;
+  }
+  const auto first = model::cursor_of_first({}, store.format, **view);
+  return first && !*first;
+}
+
 // A backup that was made after a wipe or a rollback verifies like any other. Only the mark in the
-// last one from before shows that the operator may want that one instead.
-void warn_of_loss_before(const RepairSubject& store, const StoreBackup& backup, RepairPlan& plan) {
+// last one from before shows that the operator may want that one instead. False without a mark.
+bool warn_of_loss_before(const RepairSubject& store, const StoreBackup& backup, RepairPlan& plan) {
   io::FileSystem& files = store.files.inner();  // other users' backups may be unreadable
   const std::string place = io::split_path(backup.path).parent;
   const auto [directory, name] = io::split_path(place);
   const auto series = list_series(files, directory);
   if (!series) {
-    return;
+    return false;
   }
   const auto own = std::ranges::find(*series, name, &SeriesEntry::name);
   // The list takes a failed call for a mark, so the watch must see the mark too.
@@ -164,31 +192,43 @@ void warn_of_loss_before(const RepairSubject& store, const StoreBackup& backup, 
            entry.verified && has_unaccepted_loss(files, entry, place) && has_mark(entry);
   });
   if (older == series->end()) {
-    return;
+    return false;
   }
-  // It comes first, so that no long plan leaves it out.
-  std::vector<Consequence>& said = plan.report.consequences;
-  said.insert(
-      said.begin(),
-      {"earlier_loss", plan.report.harm(), Bound::at_least, 0,
-       "an older backup may have records that this one lacks, as after a wipe or a "
-       "rollback; to restore it instead, run `" +
-           restore_command(store.name, store.request, io::join(directory, older->name)) + '`'});
+  add_first_warning(
+      "an older backup may have records that this one lacks, as after a wipe or a "
+      "rollback; to restore it instead, run `" +
+          restore_command(store.name, store.request, io::join(directory, older->name)) + '`',
+      plan);
+  return true;
+}
+
+// On a new machine, the job may have backed up the application's new store before the restore.
+void warn_of_new_series(const RepairSubject& store, const StoreBackup& backup, RepairPlan& plan) {
+  const std::string place = io::split_path(backup.path).parent;
+  const bool is_chosen_from_directory =
+      !store.request.restore.empty() && !is_backup_or_its_store(store.files, store.request.restore);
+  if (is_chosen_from_directory && has_no_record(store, backup.path)) {
+    add_first_warning(place +
+                          " is the backup of an empty store; if the backup job has run on a new "
+                          "machine, fetch the backups that the old one made",
+                      plan);
+  }
 }
 
 void warn_of_used_backup(const RepairSubject& store, const StoreBackup& backup, RepairPlan& plan) {
   const bool restores = plan.report.method == RepairMethod::restore;
-  if (restores) {
-    warn_of_loss_before(store, backup, plan);
+  if (restores && !warn_of_loss_before(store, backup, plan)) {
+    warn_of_new_series(store, backup, plan);
   }
   if (restores && backup.changes.cause == Cause::accepted && store.request.restore.empty()) {
-    plan.passed_over.push_back({"follow_up", Harm::none, Bound::exact, 1,
-                                "the store was repaired or restored after this backup, so records "
-                                "that were given up may return; --restore takes another backup"});
+    plan.passed_over.push_back(
+        model::consequence_of("follow_up", Bound::exact, 1,
+                              "the store was repaired or restored after this backup, so records "
+                              "that were given up may return; --restore takes another backup"));
   }
   if (const StoreBackup* const rival = rival_of(store, backup)) {
     plan.passed_over.push_back(
-        {"follow_up", Harm::none, Bound::exact, 1, two_stores_warning(rival->path)});
+        model::consequence_of("follow_up", Bound::exact, 1, two_stores_warning(rival->path)));
   }
 }
 

@@ -12,6 +12,7 @@
 
 #include "base/words.hpp"
 #include "engine/fill/fill.hpp"
+#include "model/effect.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/restore_count.hpp"
 
@@ -20,7 +21,6 @@ namespace varve::store {
 namespace {
 
 using model::Bound;
-using model::Harm;
 
 // An archive's damaged note is ignored, and its writer begins a new one. That is safer than the
 // note of what may be another history. A missing segment is worth one only for its rows.
@@ -106,20 +106,19 @@ class CandidateSearch {
   // What a migration has changed counts against a restore, although the program would repeat it.
   // Only the user can tell that from later writes.
   void mention_entries_in(const StoreBackup& backup, const RepairWay& restore) {
-    const auto regained =
-        std::ranges::find(restore.consequences, model::k_restore_regains, &Consequence::code);
-    if (regained == restore.consequences.end() || regained->count == 0 ||
-        !plan_.report.backups_used.empty() || !backup.is_of_this_path) {
+    const Consequence* const regained =
+        model::find_effect(restore.consequences, "entries_regained");
+    if (regained == nullptr || regained->count == 0 || !plan_.report.backups_used.empty() ||
+        !backup.is_of_this_path) {
       return;
     }
-    plan_.passed_over.push_back(
-        {"backups_unused", Harm::none, Bound::exact, 1,
-         fmt::format(
-             "a backup has up to {} that this repair loses, unless they are newer than it, "
-             "but a restore would undo later changes; if those were only a migration, which "
-             "the program repeats, use `{}`",
-             model::count_of(regained->count, "entry", "entries"),
-             restore_command(store_.name, store_.request, backup.path))});
+    plan_.passed_over.push_back(model::consequence_of(
+        "backups_unused", Bound::exact, 1,
+        fmt::format("a backup has up to {} that this repair loses, unless they are newer than it, "
+                    "but a restore would undo later changes; if those were only a migration, which "
+                    "the program repeats, use `{}`",
+                    model::count_of(regained->count, "entry", "entries"),
+                    restore_command(store_.name, store_.request, backup.path))));
   }
 
   // A way that states no loss must also pass the comparison that a clean store gets.
@@ -140,7 +139,7 @@ class CandidateSearch {
 
   // Where the format cannot count what a restore discards, this is the most that it can be.
   void state_intact_records(const RepairWay& best) {
-    Consequence* const lost = find_effect(plan_.report.consequences, Effect::newer_changes_lost);
+    Consequence* const lost = model::find_effect(plan_.report.consequences, "newer_changes_lost");
     const std::uint64_t count =
         best.trial ? best.trial->report.kept.records + best.trial->report.set_aside.records : 0;
     if (lost != nullptr && plan_.report.needs.discard_newer && count != 0 &&
@@ -161,15 +160,15 @@ class CandidateSearch {
         trials.push_back(&*way.trial);
       }
     }
-    if (auto undone = changes_undone_by_restore(trials, backup.path)) {
+    if (auto undone = changes_undone_by_restore(store_.format, trials, backup.path)) {
       plan_.add_harm(*std::move(undone));
     }
   }
 
   Result<void> check_salvage() const {
     // The way that holds them has failed its dry run.
-    if (has_effect(plan_.report.consequences, Effect::jobs_run_again) ||
-        has_effect(plan_.report.consequences, Effect::jobs_may_run_again)) {
+    if (model::has_effect(plan_.report.consequences, "jobs_run_again") ||
+        model::has_effect(plan_.report.consequences, "jobs_may_run_again")) {
       return fail(ErrorCode::damaged, "repair", "the jobs that could run again cannot be held");
     }
     if (store_.held && plan_.trial) {
@@ -186,8 +185,9 @@ class CandidateSearch {
     for (const StoreBackup* const backup : std::exchange(parted_, {})) {
       VARVE_ASSIGN(const bool works, adopt_backup(store_, plan_, way, *backup));
       if (works) {
-        std::erase_if(plan_.passed_over,
-                      [](const Consequence& one) { return one.code == "backup_unrelated"; });
+        std::erase_if(plan_.passed_over, [](const Consequence& one) {
+          return model::is_effect(one, "backup_unrelated");
+        });
         return true;
       }
     }
@@ -204,8 +204,8 @@ class CandidateSearch {
     }
     if (model::is_refuted(kinship)) {
       plan_.passed_over.push_back(
-          {"backup_unrelated", Harm::none, Bound::exact, 1,
-           backup.path + " is passed over, because it is of another history"});
+          model::consequence_of("backup_unrelated", Bound::exact, 1,
+                                backup.path + " is passed over, because it is of another history"));
       return false;
     }
     return adopt_backup(store_, plan_, way, backup);

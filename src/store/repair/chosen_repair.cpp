@@ -19,7 +19,7 @@
 #include "engine/replace/event_journal.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
-#include "model/lost_consumer.hpp"
+#include "model/effect.hpp"
 #include "store/repair/backup_warnings.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/salvaged_backup.hpp"
@@ -39,17 +39,17 @@ Result<std::string> new_place_text(const RepairSubject& store, const RepairPlan&
   if (plan.places_from.empty()) {
     return at_first;
   }
-  const auto tried = register_consumer(store, consumer, plan.places_from, true);
+  const auto tried = store.format.descriptor().intent->place_from(store.files, store.path,
+                                                                  plan.places_from, consumer);
   if (!tried && shows_broken_store(tried.error())) {
     return at_first;  // no method can repair this log, and the refusal will say why
   }
   VARVE_TRY(tried);
-  const Json* const saved_place = tried->detail.find("saved_place");
-  if (saved_place == nullptr) {
+  if (!tried->saved) {
     return at_first;
   }
-  const std::uint64_t saved = *saved_place->as_uint64();
-  const std::uint64_t place = *tried->detail.find("place")->as_uint64();
+  const std::uint64_t saved = *tried->saved;
+  const std::uint64_t place = tried->number;
   if (saved < place) {
     return fmt::format(
         "{}; unless it had taken them, it has missed the dropped records {} to {}, so keep {}",
@@ -73,12 +73,13 @@ Result<void> plan_lost_consumers(const RepairSubject& store, RepairPlan& plan) {
     if (change.is_lost && !newest->changes.may_have_lost_records()) {
       plan.lost_consumers.push_back({model::IntentChange::Kind::consumer_kept, change.name});
       VARVE_ASSIGN(const std::string where, new_place_text(store, plan, change.name));
-      plan.add_harm(
-          {"consumer_rewound", Harm::changed, Bound::at_least, 0,
-           "consumer " + change.name + " has lost its files, so it is registered again " + where});
+      plan.add_harm(model::consequence_of(
+          "consumer_rewound", Bound::at_least, 0,
+          "consumer " + change.name + " has lost its files, so it is registered again " + where));
     } else if (std::string warning = model::lost_consumer_warning(change, newest->changes);
                !warning.empty()) {
-      plan.passed_over.push_back({"follow_up", Harm::none, Bound::exact, 1, std::move(warning)});
+      plan.passed_over.push_back(
+          model::consequence_of("follow_up", Bound::exact, 1, std::move(warning)));
     }
   }
   return {};
@@ -116,9 +117,9 @@ Result<void> plan_rewinds(const RepairSubject& store, RepairPlan& plan) {
   });
   for (const model::LostPlace& place : plan.rewinds) {
     std::erase_if(plan.warnings, [&place](const Finding& one) { return one.file == place.file; });
-    plan.add_harm({"consumer_rewound", Harm::changed, Bound::at_least, 0,
-                   "consumer " + place.consumer +
-                       " has lost its place, so it continues at the first record"});
+    plan.add_harm(model::consequence_of(
+        "consumer_rewound", Bound::at_least, 0,
+        "consumer " + place.consumer + " has lost its place, so it continues at the first record"));
   }
   if (!restores) {
     VARVE_TRY(plan_lost_consumers(store, plan));
@@ -130,18 +131,16 @@ void plan_for_other_files(const RepairSubject& store, RepairPlan& plan) {
   const bool copies_them =
       plan.report.method == RepairMethod::fill || plan.report.method == RepairMethod::salvage;
   if (!copies_them || !plan.trial ||
-      has_effect(plan.report.consequences, Effect::unreadable_bytes)) {
+      model::has_effect(plan.report.consequences, "unreadable_bytes")) {
     return;
   }
   if (const auto found = unreadable_other_files(store.format, store.files, store.path, *plan.trial);
       !found.empty()) {
-    plan.add_harm({"unreadable_bytes",
-                   Harm::lost,
-                   Bound::at_least,
-                   0,
-                   "the disk cannot read a part of " + model::count_of(found.size(), "file") +
-                       " outside the log, such as " + found.front(),
-                   {found.begin(), found.end()}});
+    plan.add_harm(model::consequence_of("unreadable_bytes", Bound::at_least, 0,
+                                        "the disk cannot read a part of " +
+                                            model::count_of(found.size(), "file") +
+                                            " outside the log, such as " + found.front(),
+                                        {found.begin(), found.end()}));
   }
 }
 
@@ -167,9 +166,10 @@ void plan_settings_after_restore(const RepairSubject& store, RepairPlan& plan) {
     for (const auto& [file, found] : *saved) {
       if (found.rule->role == model::SideRole::intent && found.must_remain() && found.bytes != 0 &&
           is_lost(file)) {
-        plan.add_harm({"policy_changes", Harm::changed, Bound::at_least, 0,
-                       fmt::format("{} may be taken from {}; {}", file, backup.path,
-                                   model::effect_of_older_copy(*found.rule, file))});
+        plan.add_harm(
+            model::consequence_of("policy_changes", Bound::at_least, 0,
+                                  fmt::format("{} may be taken from {}; {}", file, backup.path,
+                                              model::effect_of_older_copy(*found.rule, file))));
         plan.fills_settings = true;
         return;
       }
@@ -182,23 +182,20 @@ void state_warnings(RepairPlan& plan) {
   std::set<std::string> codes;
   for (const Finding& one : plan.warnings) {
     if (codes.insert(one.code).second) {
-      plan.report.consequences.push_back({"warning",
-                                          Harm::none,
-                                          Bound::exact,
-                                          1,
-                                          (one.file.empty() ? "" : one.file + ": ") + one.message,
-                                          {Json(one.code)}});
+      plan.report.consequences.push_back(model::consequence_of(
+          "warning", Bound::exact, 1, (one.file.empty() ? "" : one.file + ": ") + one.message,
+          {Json(one.code)}));
     }
   }
 }
 
 void warn_of_damaged_journal(const model::StoreHistory& history, RepairPlan& plan) {
   if (!history.damaged_journal.empty()) {
-    plan.passed_over.push_back(
-        {"journal_damaged", Harm::none, Bound::exact, 1,
-         history.damaged_journal +
-             " is damaged or unreadable, so an earlier repair or restore may be "
-             "unknown; no record is affected, and you can delete a damaged one"});
+    plan.passed_over.push_back(model::consequence_of(
+        "journal_damaged", Bound::exact, 1,
+        history.damaged_journal +
+            " is damaged or unreadable, so an earlier repair or restore may be "
+            "unknown; no record is affected, and you can delete a damaged one"));
   }
 }
 
@@ -206,17 +203,14 @@ void warn_of_damaged_journal(const model::StoreHistory& history, RepairPlan& pla
 void name_unreadable_files(const RepairSubject& store, RepairPlan& plan) {
   const std::vector<std::string> files = store.files.unreadable_files();
   if (!files.empty()) {
-    plan.report.consequences.push_back(
-        {"bad_sectors",
-         Harm::none,
-         Bound::at_least,
-         1,
-         fmt::format(
-             "the disk cannot read some sectors of {}{}; check it (dmesg, smartctl) before "
-             "you use it again",
-             files.front(),
-             files.size() > 1 ? " and " + model::count_of(files.size() - 1, "other file") : ""),
-         {files.begin(), files.end()}});
+    plan.report.consequences.push_back(model::consequence_of(
+        "bad_sectors", Bound::at_least, 1,
+        fmt::format(
+            "the disk cannot read some sectors of {}{}; check it (dmesg, smartctl) before "
+            "you use it again",
+            files.front(),
+            files.size() > 1 ? " and " + model::count_of(files.size() - 1, "other file") : ""),
+        {files.begin(), files.end()}));
   }
 }
 
@@ -235,19 +229,17 @@ void RepairPlan::use_backup(const StoreBackup& backup) {
   }
 }
 
-Result<WriteReport> register_consumer(const RepairSubject& store, const std::string& name,
-                                      const std::string& backup, bool dry_run) {
-  WriteRequest request = store.write_request(dry_run);
-  request.options.emplace(model::k_rewind_consumer_option, name);
-  request.options.emplace(model::k_place_from_option, backup);
-  return store.format.recover(store.files, store.path, request);
+Consequence loss_of_missing_store(const RepairSubject& store) {
+  return model::consequence_of(
+      "store_missing", Bound::at_least, 0,
+      fmt::format("whatever was written after the backup is lost{}",
+                  store.traits().counts_entries ? "" : ", and new records will take its numbers"));
 }
 
-Consequence loss_of_missing_store(const RepairSubject& store) {
-  return {
-      "store_missing", Harm::lost, Bound::at_least, 0,
-      fmt::format("whatever was written after the backup is lost{}",
-                  store.traits().counts_entries ? "" : ", and new records will take its numbers")};
+Consequence loss_of_rolled_back_queue() {
+  return model::consequence_of(
+      "jobs_may_vanish", Bound::at_least, 0,
+      "any job that was accepted between the backup and the rollback stays lost");
 }
 
 void adopt_salvage(RepairSubject& store, RepairPlan& plan, const RepairWays& ways,
@@ -260,28 +252,29 @@ void adopt_salvage(RepairSubject& store, RepairPlan& plan, const RepairWays& way
   const model::FillOutcome& fill = plan.trial->source->outcome();
   plan.report.consequences = way.consequences;
   // The bounds of a gap may be all that is known of the amount.
-  if (Consequence* const gaps = find_effect(plan.report.consequences, Effect::gaps);
+  if (Consequence* const gaps = model::find_effect(plan.report.consequences, "gaps");
       gaps != nullptr && gaps->items.size() == 1) {
     gaps->message += " (" + *gaps->items.front().as_text() + ')';
   }
   // The ways were ranked by the least that they lose. A restore covers a loss without an amount.
-  const Json* const most = plan.trial->report.detail.find("max_lost_records");
-  if (Consequence* const lost = find_effect(plan.report.consequences, Effect::records_lost);
-      lost != nullptr && most != nullptr && !store.follows_restore) {
+  const std::optional<std::uint64_t> most = plan.trial->facts.max_lost_records;
+  if (Consequence* const lost = model::find_effect(plan.report.consequences, "records_lost");
+      lost != nullptr && most && !store.follows_restore) {
     lost->bound = Bound::at_most;
-    lost->count = *most->as_uint64();
+    lost->count = *most;
   }
-  if (Consequence* const unproven = find_effect(plan.report.consequences, Effect::unproven_fill)) {
+  if (Consequence* const unproven = model::find_effect(plan.report.consequences, "unproven_fill")) {
     unproven->count = fill.unproven_records;
     unproven->message =
         (unproven->count != 0 ? model::count_of(unproven->count, "record") : "what is taken") +
         " from the backup may be of another history, and later records may be missing";
   }
-  if (store.traits().lists_gaps && has_effect(way.consequences, Effect::records_lost) &&
+  if (store.traits().lists_gaps && model::has_effect(way.consequences, "records_lost") &&
       plan.trial->report.lost.records == 0 && plan.trial->report.unknown_records == 0 &&
       plan.trial->report.set_aside.records == 0) {
-    plan.report.consequences.push_back({"loss_unproven", Harm::none, Bound::exact, 1,
-                                        "no row is known to be missing, so the gap may be empty"});
+    plan.report.consequences.push_back(
+        model::consequence_of("loss_unproven", Bound::exact, 1,
+                              "no row is known to be missing, so the gap may be empty"));
   }
   plan.report.needs = model::consent_needed(way.facts);
   plan.report.method = fill.is_filled ? RepairMethod::fill : RepairMethod::salvage;
@@ -290,26 +283,26 @@ void adopt_salvage(RepairSubject& store, RepairPlan& plan, const RepairWays& way
   }
   plan.report.backups_used.clear();
   plan.report.backup_time_us.reset();
-  // The copy from which a format has taken jobs or entries, instead of bytes.
-  const Json* const taken_from = plan.trial->report.detail.find("taken_from");
   for (const StoreBackup& backup : store.backups) {
     if (std::ranges::count(fill.used_copies, backup.path) != 0 ||
-        (taken_from != nullptr && *taken_from->as_text() == backup.path)) {
+        plan.trial->facts.taken_from == backup.path) {
       plan.report.method = RepairMethod::fill;
       plan.use_backup(backup);
     }
   }
   if (way.facts.keeps_nothing) {
-    plan.add_harm(
-        {"nothing_kept", Harm::lost, Bound::at_least, 0, "the repaired store will be empty"});
+    plan.add_harm(model::consequence_of("nothing_kept", Bound::at_least, 0,
+                                        "the repaired store will be empty"));
   }
   plan.trial->faults.drop_damaged_settings();
   for (const auto& [file, code] : plan.trial->faults.damaged_settings) {
-    plan.add_harm({"settings_lost", Harm::changed, Bound::at_least, 0,
-                   file + " is damaged and is left out, so every pause and limit ends"});
+    plan.add_harm(
+        model::consequence_of("settings_lost", Bound::at_least, 0,
+                              file + " is damaged and is left out, so every pause and limit ends"));
   }
   for (const auto& [code, message] : plan.trial->faults.beyond_salvage) {
-    plan.add_harm({"fault_remains", Harm::delayed, Bound::exact, 1, "a fault remains: " + message});
+    plan.add_harm(
+        model::consequence_of("fault_remains", Bound::exact, 1, "a fault remains: " + message));
   }
 }
 
@@ -342,7 +335,7 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
     std::ranges::move(salvaged->consequences, std::back_inserter(plan.report.consequences));
     plan.backup_trial = std::move(salvaged->trial);
   }
-  if (Consequence* const torn = find_effect(plan.report.consequences, Effect::backup_torn)) {
+  if (Consequence* const torn = model::find_effect(plan.report.consequences, "backup_torn")) {
     torn->message =
         "the backup ends in an unfinished write, so the restored store is salvaged too; you can "
         "delete the copy " +
@@ -364,6 +357,11 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
     plan.report.needs.discard_newer = store.request.restore.empty();
     plan.add_harm(loss_of_missing_store(store));
     VARVE_TRY(plan_repeats(store, plan, backup));
+  } else if (store.traits().holds_jobs &&
+             !model::has_effect(plan.report.consequences, "jobs_may_vanish") &&
+             has_lost_records(store.format, store.files.inner(), store.path, backup, store.open) ==
+                 true) {
+    plan.add_harm(loss_of_rolled_back_queue());  // the restore has compared only two intact queues
   }
   plan.report.backups_used.clear();
   plan.use_backup(backup);
@@ -398,9 +396,9 @@ void finish_plan(const RepairSubject& store, RepairPlan& plan) {
     report.verdict = Verdict::damaged;
   }
   if (store.is_entered && report.method != RepairMethod::recover) {
-    report.consequences.push_back(
-        {"follow_up", Harm::none, Bound::exact, 1,
-         "your working directory will be in the original; enter " + store.path + " again"});
+    report.consequences.push_back(model::consequence_of(
+        "follow_up", Bound::exact, 1,
+        "your working directory will be in the original; enter " + store.path + " again"));
   }
   std::ranges::stable_sort(report.consequences, std::greater(), &Consequence::harm);
   report.needs.harm = report.needs.harm || report.harm() != Harm::none;

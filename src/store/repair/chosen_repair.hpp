@@ -43,10 +43,8 @@ Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan);
 // For the steps in its report: sorts the consequences, and sets the command that consents to them.
 void finish_plan(const RepairSubject& store, RepairPlan& plan);
 
-// At its place in `backup`; see model::k_place_from_option.
-Result<WriteReport> register_consumer(const RepairSubject& store, const std::string& name,
-                                      const std::string& backup, bool dry_run);
-
 Consequence loss_of_missing_store(const RepairSubject& store);
+// Of a queue that lacks records of its backup, and so cannot show what followed them.
+Consequence loss_of_rolled_back_queue();
 
 }  // namespace varve::store

@@ -15,6 +15,7 @@
 #include "engine/fill/fill.hpp"
 #include "engine/other_reading.hpp"
 #include "model/descriptor.hpp"
+#include "model/effect.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/repair/backup_warnings.hpp"
 #include "store/repair/candidate_search.hpp"
@@ -116,7 +117,7 @@ class Gatherer {
     VARVE_ASSIGN(const LatestBackup chosen,
                  named_backup(store_.formats, store_.files, store_.path, store_.request.restore));
     for (const std::string& warning : chosen.warnings) {
-      plan_.passed_over.push_back({"follow_up", Harm::none, Bound::exact, 1, warning});
+      plan_.passed_over.push_back(model::consequence_of("follow_up", Bound::exact, 1, warning));
     }
     const std::string copy = store_path(store_.files, chosen.place);
     VARVE_ASSIGN(StoreBackup named, backup_at(store_.format, store_.files, store_.path, copy));
@@ -127,9 +128,10 @@ class Gatherer {
     if (!works) {
       out_.obstacle = fail(ErrorCode::damaged, "repair", copy + " is damaged").error();
     } else if (!store_.backups[0].is_of_this_path) {
-      plan_.passed_over.push_back({"follow_up", Harm::none, Bound::exact, 1,
-                                   "the backup was made from another path, so it may be of "
-                                   "another store; never run both"});
+      plan_.passed_over.push_back(
+          model::consequence_of("follow_up", Bound::exact, 1,
+                                "the backup was made from another path, so it may be of "
+                                "another store; never run both"));
     }
     plan_.report.needs.harm = true;
     return {};
@@ -234,12 +236,12 @@ class Gatherer {
       if (works) {
         now_.verdict = Verdict::damaged;
         std::erase_if(plan_.report.consequences, [](const Consequence& one) {
-          return is_effect(one, Effect::newer_changes_lost);
+          return model::is_effect(one, "newer_changes_lost");
         });
         plan_.add_harm(loss_of_missing_store(store_));
-        plan_.report.consequences.push_back(
-            {"store_replaced", Harm::none, Bound::exact, 1,
-             "an empty store has taken its place; to accept that one, take its next backup"});
+        plan_.report.consequences.push_back(model::consequence_of(
+            "store_replaced", Bound::exact, 1,
+            "an empty store has taken its place; to accept that one, take its next backup"));
         return true;
       }
     }
@@ -294,7 +296,7 @@ class Gatherer {
 
   // A backup's segment that had no record yet still proves that a queue has lost that file.
   bool lacks_segment_of_backup(const RepairWay& way) const {
-    if (!way.trial || !has_effect(way.consequences, Effect::jobs_may_vanish)) {
+    if (!way.trial || !model::has_effect(way.consequences, "jobs_may_vanish")) {
       return false;
     }
     const auto backup = std::ranges::find(store_.backups, way.trial->source->outcome().untaken_from,
@@ -306,9 +308,9 @@ class Gatherer {
   Result<void> compare_with_backups(const RepairWays& ways, bool may_lack_segment) {
     if (store_.are_backups_doubtful) {
       plan_.report.consequences.push_back(
-          {"backups_unused", Harm::none, Bound::exact, store_.backups.size(),
-           "the backups were made from another path, and nothing shows "
-           "that they are this store's"});
+          model::consequence_of("backups_unused", Bound::exact, store_.backups.size(),
+                                "the backups were made from another path, and nothing shows "
+                                "that they are this store's"));
       return {};
     }
     const RepairWay& best = ways.all()[ways.choice_of_salvage().index];
@@ -363,12 +365,12 @@ class Gatherer {
       // A plan that cannot compare must not claim to lose nothing. But a document's own writer
       // replaces its file, so that is no sign of a loss.
     } else if (lacks.value_or(!states_loss && !store_.traits().counts_entries)) {
-      plan_.add_harm(
-          {"backup_has_more", Harm::lost, Bound::at_least, 0,
-           fmt::format("the store was created again or replaced, and {} records of its backup; "
-                       "unless that is intended, use `{}`",
-                       lacks.has_value() ? "lacks" : "may lack",
-                       restore_command(store_.name, store_.request, newest->path))});
+      plan_.add_harm(model::consequence_of(
+          "backup_has_more", Bound::at_least, 0,
+          fmt::format("the store was created again or replaced, and {} records of its backup; "
+                      "unless that is intended, use `{}`",
+                      lacks.has_value() ? "lacks" : "may lack",
+                      restore_command(store_.name, store_.request, newest->path))));
     }
   }
 
@@ -398,11 +400,11 @@ Result<Evidence> gather(RepairSubject& store) {
   }
   VARVE_TRY(gathered);
   for (const auto& [place, error] : unreadable) {
-    out.candidate.passed_over.push_back(
-        {"backup_unreadable", Harm::none, Bound::exact, 1,
-         fmt::format("{} is passed over, because it cannot be read ({}); it may have more than the "
-                     "other backups",
-                     place, error.message)});
+    out.candidate.passed_over.push_back(model::consequence_of(
+        "backup_unreadable", Bound::exact, 1,
+        fmt::format("{} is passed over, because it cannot be read ({}); it may have more than the "
+                    "other backups",
+                    place, error.message)));
   }
   return out;
 }

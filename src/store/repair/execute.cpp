@@ -13,6 +13,8 @@
 #include "engine/fill/survey.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
+#include "model/effect.hpp"
+#include "model/lost_consumer.hpp"
 #include "store/backup/compare_copies.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/store_condition.hpp"
@@ -28,16 +30,17 @@ using model::StoreEvent;
 
 // A restore has given up whatever followed its backup's end, and the store's own list of gaps. So
 // the steps after it need no new consent for these.
-constexpr Effect k_given_up_by_restore[] = {
-    Effect::end_unproven,   Effect::end_lost,    Effect::start_lost,      Effect::nothing_kept,
-    Effect::changes_undone, Effect::gaps_return, Effect::gap_bounds_lost, Effect::newer_gaps_lost};
+constexpr model::Effect k_given_up_by_restore[] = {
+    "end_unproven",   "end_lost",    "start_lost",      "nothing_kept",
+    "changes_undone", "gaps_return", "gap_bounds_lost", "newer_gaps_lost"};
 
 bool is_covered_by_restore(const RepairReport& further, const RepairPlan& restore) {
   const auto is_covered = [&restore](const Consequence& one) {
-    return one.harm == Harm::none || (is_effect(one, Effect::records_lost) && one.count == 0) ||
-           (is_effect(one, Effect::policy_changes) && restore.fills_settings) ||
-           std::ranges::any_of(k_given_up_by_restore,
-                               [&one](Effect effect) { return is_effect(one, effect); });
+    return one.harm == Harm::none || (model::is_effect(one, "records_lost") && one.count == 0) ||
+           (model::is_effect(one, "policy_changes") && restore.fills_settings) ||
+           std::ranges::any_of(k_given_up_by_restore, [&one](model::Effect effect) {
+             return model::is_effect(one, effect);
+           });
   };
   return further.method != RepairMethod::restore && !further.needs.discard_newer &&
          !further.needs.unproven &&
@@ -143,8 +146,8 @@ Result<void> replace_by_salvage(RepairSubject& store, RepairPlan& plan) {
   report.lost_and_found = done.report.lost_and_found;
   // A failing disk may have lost more sectors since the plan was made.
   if (const Consequence* const more =
-          find_effect(done.report.consequences, Effect::unreadable_bytes);
-      more != nullptr && !has_effect(report.consequences, Effect::unreadable_bytes)) {
+          model::find_effect(done.report.consequences, "unreadable_bytes");
+      more != nullptr && !model::has_effect(report.consequences, "unreadable_bytes")) {
     report.consequences.insert(report.consequences.begin(), *more);
   }
   return {};
@@ -195,7 +198,10 @@ Result<void> register_consumers(const RepairSubject& store, const RepairPlan& pl
     return store.format.descriptor().intent->keep(*root, plan.lost_consumers);
   }
   for (const model::IntentChange& lost : plan.lost_consumers) {
-    VARVE_TRY(register_consumer(store, lost.name, plan.places_from, false));
+    WriteRequest request = store.write_request(false);
+    request.options.emplace(model::k_rewind_consumer_option, lost.name);
+    request.options.emplace(model::k_place_from_option, plan.places_from);
+    VARVE_TRY(store.format.recover(store.files, store.path, request));
   }
   return {};
 }
@@ -263,10 +269,11 @@ Result<void> check_result(const RepairSubject& store, RepairReport& report) {
     found.error().message.insert(0, "the store was repaired, but could not be checked: ");
   }
   VARVE_TRY(found);
-  if (found->verdict != Verdict::clean && !has_effect(report.consequences, Effect::fault_remains)) {
-    report.consequences.push_back(
-        {"fault_remains", Harm::delayed, Bound::exact, 1,
-         "a fault remains: " + found->first_error.value_or(Finding()).message});
+  if (found->verdict != Verdict::clean &&
+      !model::has_effect(report.consequences, "fault_remains")) {
+    report.consequences.push_back(model::consequence_of(
+        "fault_remains", Bound::exact, 1,
+        "a fault remains: " + found->first_error.value_or(Finding()).message));
   }
   return {};
 }

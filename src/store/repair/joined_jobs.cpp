@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/fill/fill.hpp"
+#include "model/effect.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/repair/repair_backups.hpp"
 
@@ -27,8 +28,8 @@ Result<model::SalvageTrial> try_joining(const RepairSubject& store, const std::s
 }
 
 bool changes_jobs(const model::SalvageTrial& trial) {
-  return has_effect(trial.report.consequences, Effect::jobs_recovered) ||
-         has_effect(trial.report.consequences, Effect::jobs_held);
+  return model::has_effect(trial.report.consequences, "jobs_recovered") ||
+         model::has_effect(trial.report.consequences, "jobs_held");
 }
 
 }  // namespace
@@ -53,16 +54,16 @@ Result<void> plan_joined_jobs(RepairSubject& store, RepairPlan& plan) {
     return {};
   }
   plan.joins_jobs = true;
+  plan.report.consequences.push_back(loss_of_rolled_back_queue());
   plan.report.method = RepairMethod::fill;
   plan.report.needs.harm = true;
   plan.trial = std::move(trial);
   plan.use_backup(store.backups.front());
-  plan.passed_over.push_back(
-      {"follow_up", model::Harm::none, model::Bound::exact, 1,
-       store.backups.front().is_of_this_path
-           ? "whatever happened between that backup and the rollback stays lost"
-           : "the backup was made from another path, so it may be of another queue; never run "
-             "both"});
+  if (!store.backups.front().is_of_this_path) {
+    plan.passed_over.push_back(model::consequence_of(
+        "follow_up", model::Bound::exact, 1,
+        "the backup was made from another path, so it may be of another queue; never run both"));
+  }
   return {};
 }
 
@@ -73,8 +74,8 @@ std::optional<std::string> command_to_join_jobs(const RepairSubject& store,
   }
   const auto restore =
       model::restore_consequences(store.format, store.files, backup, store.path, true);
-  if (!has_effect(restore, Effect::jobs_vanish) &&
-      !has_effect(restore, Effect::ended_jobs_vanish)) {
+  if (!model::has_effect(restore, "jobs_vanish") &&
+      !model::has_effect(restore, "ended_jobs_vanish")) {
     return std::nullopt;
   }
   if (!store.files.unreadable_files().empty()) {

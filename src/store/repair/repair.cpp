@@ -18,6 +18,7 @@
 #include "io/access.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 #include "model/missing_product.hpp"
 #include "store/backup/restore_places.hpp"
 #include "store/open.hpp"
@@ -210,19 +211,20 @@ Result<RepairReport> repair_next_tenant(std::span<const Format* const> formats,
   VARVE_ASSIGN(RepairReport report,
                repair_store(formats, format, files, broken.front().first, first));
   if (const std::uint64_t others = broken.size() - 1 + hopeless.size(); others != 0) {
-    report.consequences.push_back(
-        {"tenants_remain", model::Harm::delayed, model::Bound::exact, others,
-         "a repair is also needed by " + model::count_of(others, "other tenant")});
+    report.consequences.push_back(model::consequence_of(
+        "tenants_remain", model::Bound::exact, others,
+        "a repair is also needed by " + model::count_of(others, "other tenant")));
   }
   return report;
 }
 
 // The plan of the killed run is not stored, and an unknown loss never counts as none.
 void state_completed_swap(RepairReport& report) {
-  report.consequences.insert(report.consequences.begin(),
-                             {"repair_completed", model::Harm::lost, model::Bound::at_least, 0,
-                              "this has completed an interrupted repair, whose plan still applies; "
-                              "the original is kept inside the store"});
+  report.consequences.insert(
+      report.consequences.begin(),
+      model::consequence_of("repair_completed", model::Bound::at_least, 0,
+                            "this has completed an interrupted repair, whose plan still applies; "
+                            "the original is kept inside the store"));
   if (report.outcome == RepairOutcome::healthy) {
     report.verdict = Verdict::damaged;
     report.outcome = RepairOutcome::repaired;

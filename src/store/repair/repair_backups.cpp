@@ -19,6 +19,7 @@
 #include "engine/other_reading.hpp"
 #include "io/access.hpp"
 #include "io/join.hpp"
+#include "model/effect.hpp"
 #include "store/backup/backup_directory.hpp"
 
 namespace varve::store {
@@ -79,8 +80,8 @@ bool is_copy_of_origin(const Format& format, io::FileSystem& files, const std::s
 }  // namespace
 
 Consequence damaged_backup(const StoreBackup& backup) {
-  return {"backup_damaged", Consequence::Harm::none, Consequence::Bound::exact, 1,
-          backup.path + " is passed over, because it is damaged"};
+  return model::consequence_of("backup_damaged", Consequence::Bound::exact, 1,
+                               backup.path + " is passed over, because it is damaged");
 }
 
 bool is_backup_or_its_store(io::FileSystem& files, const std::string& path) {

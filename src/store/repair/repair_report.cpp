@@ -5,16 +5,15 @@
 
 #include <algorithm>
 #include <array>
-#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/json_writer.hpp"
 #include "base/shell_word.hpp"
-#include "base/words.hpp"
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
+#include "model/effect.hpp"
 #include "store/open.hpp"
 #include "varve/repair.hpp"
 
@@ -25,109 +24,45 @@ namespace {
 using model::Bound;
 using model::Harm;
 
-// How the summary names an amount. Codes are separated by spaces.
-struct CountedNoun {
-  std::string_view codes;
-  std::string_view one;
-  std::string_view many;
-};
+using model::EffectRule;
 
-constexpr CountedNoun k_lost_nouns[] = {
-    {"jobs_vanish", "unfinished job", "unfinished jobs"},
-    {"ended_jobs_vanish", "ended job", "ended jobs"},
-    {"jobs_may_vanish", "unlisted job", "unlisted jobs"},
-    {"results_vanish", "result", "results"},
-    {"records_lost copy_has_more", "record", "records"},
-    {"entries_lost unnamed_entries_lost entries_of_other_state", "entry", "entries"},
-    {"fields_lost", "field", "fields"},
-    {"allocations_zeroed", "allocation", "allocations"},
-    {"changes_undone", "change", "changes"},
-};
-
-// What the summary says about a consequence. STORE stands for the store's path.
-struct Phrase {
-  std::string_view codes;
-  std::string_view text;
-  bool is_for_queues = false;
-};
-
-constexpr Phrase k_uncounted_losses[] = {
-    {"nothing_kept", "all of its contents"},
-    {"newer_changes_lost store_missing", "whatever is newer than the backup"},
-    {"policy_changes", "any change to its settings since the backup"},
-    {"gaps_return", "any edit of its list of gaps since the backup"},
-    {"newer_gaps_lost", "any gap that was listed after the backup"},
-    {"gap_bounds_lost", "the bounds of a gap"},
-    {"backup_has_more", "records that only a backup has"},
-    {"entries_from_backup", "any later changes to the entries that come from the backup"},
-    {"start_lost", "the rows before its first segment"},
-    {"settings_lost", "its policies"},
-    {"retention_lost", "its retention"},
-    {"consumer_rewound", "a consumer's place"},
-    {"numbers_change", "the old numbering of its records"},
-    {"repair_completed", "whatever the interrupted repair announced, if anything"},
-};
-
-// Of a repair that may well have lost nothing.
-constexpr Phrase k_doubts[] = {
-    {"unproven_fill",
-     "nothing proves that the records from the backup are the right ones, or that none is missing "
-     "after them"},
-    {"end_unproven", "its end was cut short, which is harmless only if a crash did that"},
-};
-
-constexpr Phrase k_next_steps[] = {
-    {"bad_sectors unreadable_bytes", "check the disk"},
-    {"fault_remains", "run `varve verify STORE` for the fault that remains"},
-    {"backup_has_more", "keep the backup that has more"},
-    {"unproven_records", "check the log's last records"},
-    {"tenants_remain", "repair the data directory again, for its other tenants"},
-    {"jobs_held", "review `varve job list STORE --held`"},
-    {"terms_lost", "replace the jobs that have lost a lock or an expiry"},
-    {"settings_lost policy_changes", "check `varve job policy STORE`", true},
-    {"schedules_go_back", "check `varve job schedules STORE`"},
-    {"retention_lost", "run `varve compact STORE --retention TIME`"},
-    {"gaps_return gap_bounds_lost newer_gaps_lost", "check the gaps in `varve info STORE`"},
-    {"gaps", "let its feed or recorder refetch the gaps, or pass --allow-gap to readers"},
-    {"records_repeat consumer_kept consumer_rewound", "expect consumers to repeat records"},
-    {"numbers_change", "take a new backup, because the older ones cannot fill later damage"},
-    {"follow_up earlier_loss", "read the notes above"},
-};
-
-std::vector<std::string> phrases_for(const RepairReport& report, std::span<const Phrase> table) {
+// The texts in one column of the table for the report's consequences, each once.
+std::vector<std::string> phrases_for(const RepairReport& report,
+                                     std::string_view EffectRule::* column) {
+  constexpr std::string_view k_store_placeholder = "STORE";
   std::vector<std::string> out;
   const Format* const format = store::find_format(formats(), report.format);
   const bool is_queue = format != nullptr && format->descriptor().job_queue != nullptr;
-  for (const Phrase& phrase : table) {
-    if (phrase.is_for_queues && !is_queue) {
+  for (const EffectRule& rule : model::k_effects) {
+    std::string text(rule.*column);
+    if (text.empty() || (column == &EffectRule::next && rule.is_next_for_queues && !is_queue) ||
+        std::ranges::count(report.consequences, rule.code, &Consequence::code) == 0) {
       continue;
     }
-    if (std::ranges::any_of(report.consequences, [&](const Consequence& one) {
-          return base::lists_word(phrase.codes, one.code);
-        })) {
-      std::string& text = out.emplace_back(phrase.text);
-      if (const std::size_t at = text.find("STORE"); at != std::string::npos) {
-        text.replace(at, std::string_view("STORE").size(), base::shell_word(report.path));
-      }
+    if (const std::size_t at = text.find(k_store_placeholder); at != std::string::npos) {
+      text.replace(at, k_store_placeholder.size(), base::shell_word(report.path));
+    }
+    if (std::ranges::count(out, text) == 0) {
+      out.push_back(std::move(text));
     }
   }
   return out;
 }
 
 // Empty if none of these is lost.
-std::string amount_lost(const RepairReport& report, const CountedNoun& noun) {
+std::string amount_lost(const RepairReport& report, const EffectRule::Noun& noun) {
   std::uint64_t count = 0;
   Bound bound = Bound::exact;
+  bool may_be_none = model::has_effect(report.consequences, "loss_unproven");
   for (const Consequence& one : report.consequences) {
-    if (base::lists_word(noun.codes, one.code)) {
+    if (const EffectRule* const rule = model::rule_of(one);
+        rule != nullptr && rule->noun.one == noun.one) {
       count += one.count;
       bound = std::max(bound, one.bound);
+      may_be_none = may_be_none || model::is_effect(one, "changes_undone");
     }
   }
   if (count == 0) {
-    const bool may_be_none =
-        noun.codes == "changes_undone" ||
-        std::ranges::count(report.consequences, "loss_unproven", &Consequence::code) != 0;
     return bound == Bound::at_least
                ? fmt::format("an unknown number of {}{}", noun.many, may_be_none ? ", if any" : "")
                : "";
@@ -139,18 +74,19 @@ std::string amount_lost(const RepairReport& report, const CountedNoun& noun) {
 // "Lost: 3 unfinished jobs. Held: 12 jobs."
 std::string harm_text(const RepairReport& report, bool is_done) {
   std::vector<std::string> losses;
-  for (const CountedNoun& noun : k_lost_nouns) {
-    if (std::string amount = amount_lost(report, noun); !amount.empty()) {
+  for (const EffectRule& rule : model::k_effects) {
+    if (std::string amount = rule.noun.one.empty() ? "" : amount_lost(report, rule.noun);
+        !amount.empty() && std::ranges::count(losses, amount) == 0) {
       losses.push_back(std::move(amount));
     }
   }
   const bool has_amount = !losses.empty();
-  for (std::string& loss : phrases_for(report, k_uncounted_losses)) {
+  for (std::string& loss : phrases_for(report, &EffectRule::loss)) {
     losses.push_back(std::move(loss));
   }
-  const std::vector<std::string> doubts = phrases_for(report, k_doubts);
+  const std::vector<std::string> doubts = phrases_for(report, &EffectRule::doubt);
   if (losses.empty() && doubts.empty() && report.harm() >= Harm::lost) {
-    losses.emplace_back("an unknown amount");
+    losses.emplace_back(model::k_unknown_amount);
   } else if (!losses.empty() && !doubts.empty() && !has_amount) {
     losses.emplace_back("possibly its last records");
   }
@@ -159,14 +95,12 @@ std::string harm_text(const RepairReport& report, bool is_done) {
     out = fmt::format("{} {}.", is_done ? "Lost:" : "The repair loses", fmt::join(losses, "; "));
   } else if (!doubts.empty()) {
     out = fmt::format("No loss is known, but {}.", fmt::join(doubts, ", and "));
-  } else if (is_done &&
-             std::ranges::count(report.consequences, "earlier_loss", &Consequence::code) != 0) {
+  } else if (is_done && model::has_effect(report.consequences, "earlier_loss")) {
     out = "This repair lost no record, but a backup may have more.";
   } else if (report.harm() != Harm::none) {
     out = is_done ? "No record was lost." : "The repair loses no record.";
   }
-  const auto held = std::ranges::find(report.consequences, "jobs_held", &Consequence::code);
-  if (held != report.consequences.end()) {
+  if (const Consequence* const held = model::find_effect(report.consequences, "jobs_held")) {
     out +=
         fmt::format(" {} {}.", is_done ? "Held:" : "It holds", model::count_of(held->count, "job"));
   }
@@ -218,7 +152,7 @@ std::string summary(const RepairReport& report) {
     return fmt::format("Nothing was changed. {} To carry it out, run: {}", harm_text(report, false),
                        report.command);
   }
-  std::vector<std::string> steps = phrases_for(report, k_next_steps);
+  std::vector<std::string> steps = phrases_for(report, &EffectRule::next);
   steps.emplace_back(steps.empty() ? "start its writer" : "then start its writer");
   return fmt::format("{} is repaired. {} Next, {}.", report.path, harm_text(report, true),
                      fmt::join(steps, "; "));
@@ -229,7 +163,7 @@ int exit_code(const RepairReport& report) {
     return 0;
   }
   if (report.outcome == RepairOutcome::repaired &&
-      std::ranges::count(report.consequences, "tenants_remain", &Consequence::code) == 0) {
+      !model::has_effect(report.consequences, "tenants_remain")) {
     return report.harm() == Harm::none ? 0 : 1;
   }
   return exit_code(Verdict::damaged);

@@ -9,6 +9,7 @@
 #include "engine/fill/fill.hpp"
 #include "engine/fill/fill_rules.hpp"
 #include "model/descriptor.hpp"
+#include "model/effect.hpp"
 #include "store/repair/restore_count.hpp"
 
 namespace varve::store {
@@ -27,7 +28,7 @@ constexpr RepairFacts k_no_way = {
 // Of a salvage that holds jobs. Two such ways can hold the same jobs, but in different states.
 std::uint64_t events_set_aside(const RepairWay& way) {
   const bool holds =
-      way.kind == WayKind::salvage && has_effect(way.consequences, Effect::jobs_held);
+      way.kind == WayKind::salvage && model::has_effect(way.consequences, "jobs_held");
   return holds && way.trial ? way.trial->report.set_aside.records : 0;
 }
 
@@ -57,8 +58,8 @@ bool sets_aside_inner_records(const SalvageReport& report) {
 }  // namespace
 
 Consequence loss_shown_by(const std::string& backup) {
-  return {"backup_has_more", Harm::lost, Bound::at_least, 0,
-          backup + " has records that the store lacks"};
+  return model::consequence_of("backup_has_more", Bound::at_least, 0,
+                               backup + " has records that the store lacks");
 }
 
 bool is_clean_by_itself(const model::SalvageTrial& trial) {
@@ -93,7 +94,7 @@ RepairWays::RepairWays(const Format& format, io::FileSystem& files, std::string 
     return;
   }
   has_unproven_end_ = end_ == UnfinishedEnd::is_unknown &&
-                      has_effect(first->report.consequences, Effect::end_unfinished);
+                      model::has_effect(first->report.consequences, "end_unfinished");
   ways_.push_back(way_of(WayKind::salvage, {}, *std::move(first)));
   if (has_unproven_end_ && format_.descriptor().repair.holds_jobs) {
     // Any job may then have run, so no way is left that holds none.
@@ -112,37 +113,38 @@ RepairWay RepairWays::way_of(WayKind kind, model::WayOptions added,
   RepairWay way{.kind = kind, .added = std::move(added), .consequences = trial.report.consequences};
   if (has_unproven_end_) {
     std::erase_if(way.consequences,
-                  [](const Consequence& one) { return is_effect(one, Effect::end_unfinished); });
-    way.consequences.push_back(
-        {"end_unproven", Harm::lost, Bound::at_least, 0,
-         "the log ends as after a crash, which loses nothing that was acknowledged; if something "
-         "else shortened it, an unknown amount is lost"});
+                  [](const Consequence& one) { return model::is_effect(one, "end_unfinished"); });
+    way.consequences.push_back(model::consequence_of(
+        "end_unproven", Bound::at_least, 0,
+        "the log ends as after a crash, which loses nothing that was acknowledged; if something "
+        "else shortened it, an unknown amount is lost"));
   }
   const bool is_document = format_.descriptor().repair.counts_entries;
   // No record goes without a word, whatever the format has said.
   if (const std::uint64_t gone = trial.report.lost.records + trial.report.set_aside.records;
       gone != 0 && format_.descriptor().repair.counts_records() &&
-      !has_effect(way.consequences, Effect::records_lost)) {
-    way.consequences.push_back({"records_lost", Harm::lost, Bound::exact, gone,
-                                "the new store lacks " + model::count_of(gone, "record")});
+      !model::has_effect(way.consequences, "records_lost")) {
+    way.consequences.push_back(
+        model::consequence_of("records_lost", Bound::exact, gone,
+                              "the new store lacks " + model::count_of(gone, "record")));
   }
   way.facts = model::facts_of(way.consequences);
   // A document says itself what it keeps, and a queue may have jobs from a backup.
   if (!is_document && trial.report.kept.records == 0) {
-    way.facts.keeps_nothing = count_of_effect(way.consequences, Effect::jobs_recovered) == 0;
+    way.facts.keeps_nothing = model::count_of_effect(way.consequences, "jobs_recovered") == 0;
   }
   // A store that was empty anyway needs nothing from a backup.
   way.facts.keeps_nothing =
       way.facts.keeps_nothing && way.facts.lost.count + way.facts.lost.unknown_parts != 0;
   // Another state than the one that a writer opens is an older one.
   way.facts.discards_newer =
-      has_effect(way.consequences, Effect::changes_undone) &&
+      model::has_effect(way.consequences, "changes_undone") &&
       std::ranges::any_of(format_.descriptor().other_readings, [&](const model::OtherReading& one) {
         return way.added.contains(std::string(one.option));
       });
   // The doubt is the same for each way, so it must not favour the one that keeps fewer records.
-  if (has_effect(way.consequences, Effect::other_generation)) {
-    way.facts.wrong.count -= count_of_effect(way.consequences, Effect::other_generation);
+  if (model::has_effect(way.consequences, "other_generation")) {
+    way.facts.wrong.count -= model::count_of_effect(way.consequences, "other_generation");
     way.facts.discards_newer = true;
   }
   way.trial = std::move(trial);
@@ -209,10 +211,10 @@ void RepairWays::add_thorough_ways() {
     plain.discards_newer = true;
     if (!are_committed) {
       way->facts.is_unproven = true;
-      way->consequences.push_back(
-          {"unproven_records", Harm::changed, Bound::at_most, now - kept,
-           "the new log keeps " + model::count_of(now - kept, "intact record") +
-               " from after its end, which may be of a batch that was never acknowledged"});
+      way->consequences.push_back(model::consequence_of(
+          "unproven_records", Bound::at_most, now - kept,
+          "the new log keeps " + model::count_of(now - kept, "intact record") +
+              " from after its end, which may be of a batch that was never acknowledged"));
     }
     ways_.push_back(*std::move(way));
   }
@@ -259,13 +261,13 @@ void RepairWays::add_unproven_way() {
   }
   RepairFacts& facts = way->facts;
   // The doubt is no amount of harm. It needs its own consent, and only lost records are worth it.
-  facts.wrong.count -= count_of_effect(way->consequences, Effect::unproven_fill);
+  facts.wrong.count -= model::count_of_effect(way->consequences, "unproven_fill");
   facts.is_unproven = true;
   facts.is_counted = regained != 0 && !taken.has_contradicted_bytes;
   // A schedule that goes back is better than none at all.
-  const std::uint64_t schedules = count_of_effect(way->consequences, Effect::schedules_go_back);
+  const std::uint64_t schedules = model::count_of_effect(way->consequences, "schedules_go_back");
   const std::uint64_t kept_anyway =
-      best.facts.keeps_nothing ? 0 : count_of_effect(best.consequences, Effect::schedules_go_back);
+      best.facts.keeps_nothing ? 0 : model::count_of_effect(best.consequences, "schedules_go_back");
   facts.wrong.count -= schedules - std::min(schedules, kept_anyway);
   if (facts.is_counted) {
     for (RepairWay& other : ways_) {
@@ -303,7 +305,7 @@ void RepairWays::weigh_restore(const std::string& backup) {
     // Intact pages that the salvage cannot place are not in the count, and may be newer too.
     facts.discards_newer = count->undone != 0 || best.facts.discards_newer ||
                            best.facts.may_invent ||
-                           has_effect(best.consequences, Effect::fields_lost);
+                           model::has_effect(best.consequences, "fields_lost");
     facts.is_unproven = count->is_unproven;
     // The damage may hide later changes, so even a restore that undoes nothing may lose some.
     facts.delayed.unknown_parts = 1;
@@ -355,8 +357,8 @@ model::RepairChoice RepairWays::choice() const {
       one.lost.count += unseen_loss_;
       // A program cannot tell such bytes from its own, so they are accepted only without a backup.
       one.may_invent = one.may_invent ||
-                       (has_restore && (has_effect(way.consequences, Effect::allocations_zeroed) ||
-                                        has_effect(way.consequences, Effect::values_outdated)));
+                       (has_restore && (model::has_effect(way.consequences, "allocations_zeroed") ||
+                                        model::has_effect(way.consequences, "values_outdated")));
     }
   }
   return model::choose_repair(facts);
@@ -374,7 +376,7 @@ model::RepairChoice RepairWays::choice_of_salvage() const {
 
 bool RepairWays::is_recovery(const RepairWay& way) const {
   const auto is_as_in_recovery = [](const Consequence& one) {
-    return one.harm == Harm::none || is_effect(one, Effect::end_unproven);
+    return one.harm == Harm::none || model::is_effect(one, "end_unproven");
   };
   return way.kind == WayKind::salvage && way.added.empty() && way.trial &&
          way.trial->report.verdict == Verdict::torn && format_.recovers_torn() &&

@@ -17,8 +17,8 @@
 
 #include "engine/replace/salvage_trial.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 #include "model/repair_plan.hpp"
-#include "store/repair/effect.hpp"
 #include "varve/repair.hpp"
 
 namespace varve::store {

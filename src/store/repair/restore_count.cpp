@@ -13,34 +13,34 @@
 #include "model/consequences.hpp"
 #include "model/cursor.hpp"
 #include "model/descriptor.hpp"
-#include "model/repair_plan.hpp"
-#include "store/repair/effect.hpp"
+#include "model/effect.hpp"
 
 namespace varve::store {
 
 namespace {
 
-Result<SalvageReport> compare_document(const model::SalvageTrial& salvage,
-                                       const std::string& backup) {
+Result<model::SalvageTrial> compare_document(const Format& format,
+                                             const model::SalvageTrial& salvage,
+                                             const std::string& backup) {
   SalvageRequest request = salvage.request;
   request.target.clear();
   request.max_loss = {};
   model::change_context(request).compared_backup = backup;
-  FindingList ignored(0);
-  return salvage.source->salvage(request, ignored);
+  return model::try_salvage(format, salvage.source, std::move(request), nullptr);
 }
 
-std::optional<RestoreCount> count_restored_entries(const model::SalvageTrial& salvage,
+std::optional<RestoreCount> count_restored_entries(const Format& format,
+                                                   const model::SalvageTrial& salvage,
                                                    const std::string& backup) {
-  if (!has_effect(salvage.report.consequences, Effect::entries_kept)) {
+  if (!model::has_effect(salvage.report.consequences, "entries_kept")) {
     return std::nullopt;
   }
-  const auto report = compare_document(salvage, backup);
+  const auto compared = compare_document(format, salvage, backup);
   RestoreCount count;
-  for (Consequence one : report ? report->consequences : std::vector<Consequence>()) {
-    if (one.code == model::k_restore_undoes) {
+  for (Consequence one : compared ? compared->report.consequences : std::vector<Consequence>()) {
+    if (model::is_effect(one, "restore_undoes")) {
       count.undone = one.count;
-    } else if (one.code == model::k_restore_regains) {
+    } else if (model::is_effect(one, "entries_regained")) {
       count.regained = one.count;
       count.consequences.push_back(std::move(one));
     }
@@ -52,29 +52,24 @@ std::optional<RestoreCount> count_restored_entries(const model::SalvageTrial& sa
 }
 
 // Each of a document's two states may show changes that damage hides in the other.
-std::optional<Consequence> undone_changes_in(std::span<const SalvageReport> comparisons) {
+std::optional<Consequence> undone_changes_in(std::span<const model::SalvageFacts> comparisons) {
   std::set<std::string> paths;
   bool is_compared = false;
   bool is_complete = true;
-  for (const SalvageReport& report : comparisons) {
-    if (const Json* const found = report.detail.find("undone_by_restore")) {
+  for (const model::SalvageFacts& facts : comparisons) {
+    if (const auto& undone = facts.undone_by_restore) {
       is_compared = true;
-      is_complete = is_complete && *report.detail.find("is_comparison_complete")->as_bool();
-      for (const Json& path : *found->as_array()) {
-        paths.insert(*path.as_text());
-      }
+      is_complete = is_complete && undone->is_complete;
+      paths.insert(undone->paths.begin(), undone->paths.end());
     }
   }
   if (!is_compared || (is_complete && paths.empty())) {
     return std::nullopt;
   }
-  Consequence out{
-      "changes_undone",
-      model::Harm::lost,
-      model::Bound::exact,
-      paths.size(),
+  Consequence out = model::consequence_of(
+      "changes_undone", model::Bound::exact, paths.size(),
       "the restore undoes the changes to " + model::count_of(paths.size(), "entry", "entries"),
-      Json::Array(paths.begin(), paths.end())};
+      Json::Array(paths.begin(), paths.end()));
   if (is_complete) {
     return out;
   }
@@ -206,9 +201,9 @@ Result<std::optional<RestoreCount>> count_restored_records(const Format& format,
   }
   count.is_unproven = kinship == model::Kinship::ahead;
   count.consequences.push_back(
-      {"records_regained", model::Harm::none, model::Bound::at_most, count.regained,
-       "the backup has up to " + model::count_of(count.regained, "record") +
-           " that a salvage would lose"});
+      model::consequence_of("records_regained", model::Bound::at_most, count.regained,
+                            "the backup has up to " + model::count_of(count.regained, "record") +
+                                " that a salvage would lose"));
   return count;
 }
 
@@ -218,17 +213,18 @@ std::optional<RestoreCount> count_restore(const Format& format, const std::strin
                                           const model::SalvageTrial& salvage,
                                           const std::string& backup) {
   if (format.descriptor().repair.counts_entries) {
-    return count_restored_entries(salvage, backup);
+    return count_restored_entries(format, salvage, backup);
   }
   return count_restored_records(format, path, salvage, backup).value_or(std::nullopt);
 }
 
 std::optional<Consequence> changes_undone_by_restore(
-    std::span<const model::SalvageTrial* const> ways, const std::string& backup) {
-  std::vector<SalvageReport> comparisons;
+    const Format& format, std::span<const model::SalvageTrial* const> ways,
+    const std::string& backup) {
+  std::vector<model::SalvageFacts> comparisons;
   for (const model::SalvageTrial* const way : ways) {
-    if (auto report = compare_document(*way, backup)) {
-      comparisons.push_back(*std::move(report));
+    if (auto compared = compare_document(format, *way, backup)) {
+      comparisons.push_back(std::move(compared->facts));
     }
   }
   return undone_changes_in(comparisons);
@@ -239,12 +235,12 @@ std::optional<Consequence> changes_undone_by_restore(const Format& format, io::F
                                                      SalvageRequest request,
                                                      const std::string& backup) {
   model::change_context(request).compared_backup = backup;
+  const auto facts = model::ask_for_facts(request);
   FindingList ignored(0);
-  const auto report = format.salvage(files, path, request, ignored);
-  if (!report) {
+  if (!format.salvage(files, path, request, ignored)) {
     return std::nullopt;  // a restore needs nothing of the store, and states its loss anyway
   }
-  return undone_changes_in({&*report, 1});
+  return undone_changes_in({facts.get(), 1});
 }
 
 }  // namespace varve::store

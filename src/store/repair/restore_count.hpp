@@ -33,7 +33,8 @@ std::optional<RestoreCount> count_restore(const Format& format, const std::strin
 // is a dry run, which need not be fit to keep. Unset if nothing has changed, or if none of them
 // finds a document to compare.
 std::optional<Consequence> changes_undone_by_restore(
-    std::span<const model::SalvageTrial* const> ways, const std::string& backup);
+    const Format& format, std::span<const model::SalvageTrial* const> ways,
+    const std::string& backup);
 // The same for a document at `path` of which there is no dry run yet.
 std::optional<Consequence> changes_undone_by_restore(const Format& format, io::FileSystem& files,
                                                      const std::string& path,

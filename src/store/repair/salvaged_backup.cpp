@@ -11,6 +11,7 @@
 #include "engine/salvage_context.hpp"
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
+#include "model/effect.hpp"
 #include "store/repair/repair_ways.hpp"
 
 namespace varve::store {
@@ -18,7 +19,6 @@ namespace varve::store {
 namespace {
 
 using model::Bound;
-using model::Harm;
 
 Result<std::optional<model::SalvageTrial>> best_salvage_of_backup(const RepairSubject& store,
                                                                   const StoreBackup& backup) {
@@ -78,15 +78,15 @@ Result<std::optional<SalvagedBackup>> salvage_backup(const RepairSubject& store,
   for (Consequence& one :
        model::restore_consequences(store.format, *filled, backup.path, "", true)) {
     // Where both have a count, only the salvage has read past the damage.
-    if (!is_effect(one, Effect::backup_torn) &&
+    if (!model::is_effect(one, "backup_torn") &&
         std::ranges::count(consequences, one.code, &Consequence::code) == 0) {
       consequences.push_back(std::move(one));
     }
   }
-  consequences.push_back(
-      {"backup_damaged", Harm::none, Bound::exact, 1,
-       backup.path + (is_exact ? " is damaged, but older backups have those bytes"
-                               : " is damaged, so only its intact part is restored")});
+  consequences.push_back(model::consequence_of(
+      "backup_damaged", Bound::exact, 1,
+      backup.path + (is_exact ? " is damaged, but older backups have those bytes"
+                              : " is damaged, so only its intact part is restored")));
   return SalvagedBackup{*std::move(trial), std::move(consequences)};
 }
 

@@ -9,16 +9,17 @@
 
 #include "base/text_coding.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 
 namespace varve::tay {
 
 namespace {
 
-void add_listed_jobs(std::vector<Consequence>& out, const char* code, model::Harm harm,
-                     Json::Array& items, const std::string& text) {
+void add_listed_jobs(std::vector<Consequence>& out, model::Effect effect, Json::Array& items,
+                     const std::string& text) {
   if (const std::uint64_t count = items.size(); count != 0) {
-    out.push_back({code, harm, model::Bound::exact, count, model::count_of(count, "job") + text,
-                   std::move(items)});
+    out.push_back(model::consequence_of(effect, model::Bound::exact, count,
+                                        model::count_of(count, "job") + text, std::move(items)));
   }
 }
 
@@ -38,8 +39,8 @@ std::uint64_t active_schedules(const Examination& found) {
 }
 
 Consequence results_vanish(std::uint64_t count) {
-  return {"results_vanish", model::Harm::lost, model::Bound::exact, count,
-          model::count_of(count, "completed job") + " will have no result"};
+  return model::consequence_of("results_vanish", model::Bound::exact, count,
+                               model::count_of(count, "completed job") + " will have no result");
 }
 
 void AffectedJobs::add(JobFate fate, const Id& id, JobState state, std::string_view worker) {
@@ -70,7 +71,7 @@ std::vector<Consequence> AffectedJobs::consequences(bool holds) && {
   }
   std::vector<Consequence> out;
   add_listed_jobs(
-      out, "jobs_held", model::Harm::delayed, held_,
+      out, "jobs_held", held_,
       fmt::format(
           " will be held{}; review `varve job list STORE --held`, then use `varve job cancel` "
           "or `varve job release`",
@@ -78,43 +79,45 @@ std::vector<Consequence> AffectedJobs::consequences(bool holds) && {
   add_repeated(out);
   add_lost(out);
   if (schedules != 0) {
-    out.push_back({"schedules_go_back", model::Harm::wrong, model::Bound::at_most, schedules,
-                   model::count_of(schedules, "schedule") +
-                       " may go back to an earlier state, and repeat a due time "
-                       "whose job has vanished; check `varve job schedules`"});
+    out.push_back(
+        model::consequence_of("schedules_go_back", model::Bound::at_most, schedules,
+                              model::count_of(schedules, "schedule") +
+                                  " may go back to an earlier state, and repeat a due time "
+                                  "whose job has vanished; check `varve job schedules`"));
   }
   return out;
 }
 
 void AffectedJobs::add_repeated(std::vector<Consequence>& out) {
-  add_listed_jobs(out, "jobs_run_again", model::Harm::wrong, again_,
+  add_listed_jobs(out, "jobs_run_again", again_,
                   " that had already run or been cancelled will run again");
   if (const std::uint64_t count = perhaps_again_.size(); count != 0) {
     // A lost record is about one job.
     const std::uint64_t most =
         lost_records > 0U ? std::min(count, lost_records.value_or(0)) : count;
-    out.push_back({"jobs_may_run_again", model::Harm::wrong, model::Bound::at_most, most,
-                   fmt::format("{}{} may run again, because a run or a cancellation may be lost",
-                               most == count ? "" : model::count_of(most, "job") + " out of ",
-                               model::count_of(count, "job")),
-                   std::move(perhaps_again_)});
+    out.push_back(model::consequence_of(
+        "jobs_may_run_again", model::Bound::at_most, most,
+        fmt::format("{}{} may run again, because a run or a cancellation may be lost",
+                    most == count ? "" : model::count_of(most, "job") + " out of ",
+                    model::count_of(count, "job")),
+        std::move(perhaps_again_)));
   }
 }
 
 void AffectedJobs::add_lost(std::vector<Consequence>& out) {
-  add_listed_jobs(out, "jobs_vanish", model::Harm::lost, vanishing_,
+  add_listed_jobs(out, "jobs_vanish", vanishing_,
                   " that had been accepted or retried will vanish without finishing");
-  add_listed_jobs(out, "ended_jobs_vanish", model::Harm::lost, vanishing_ended_,
+  add_listed_jobs(out, "ended_jobs_vanish", vanishing_ended_,
                   " that had ended will vanish, with any result");
   if (!lost_records) {
-    out.push_back({"jobs_may_vanish", model::Harm::lost, model::Bound::at_least, 0,
-                   "an unknown number of accepted jobs may vanish unlisted"});
+    out.push_back(model::consequence_of("jobs_may_vanish", model::Bound::at_least, 0,
+                                        "an unknown number of accepted jobs may vanish unlisted"));
   } else if (*lost_records > lost_insertions) {
     const std::uint64_t most = *lost_records - lost_insertions;
-    out.push_back(
-        {"jobs_may_vanish", model::Harm::lost, model::Bound::at_most, most,
-         fmt::format("up to {} may vanish unlisted, one for each {}lost record",
-                     model::count_of(most, "accepted job"), lost_insertions != 0 ? "other " : "")});
+    out.push_back(model::consequence_of(
+        "jobs_may_vanish", model::Bound::at_most, most,
+        fmt::format("up to {} may vanish unlisted, one for each {}lost record",
+                    model::count_of(most, "accepted job"), lost_insertions != 0 ? "other " : "")));
   }
 }
 

@@ -8,6 +8,7 @@
 #include "engine/backup/continuation.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/succession.hpp"
+#include "model/repair_advice.hpp"
 #include "tay/codec/entries.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/format_options.hpp"
@@ -66,7 +67,8 @@ Result<void> add_tree(io::FileSystem& files, const std::string& path, bool busy,
 }
 
 void warn_of_copied_damage(model::CopyRequest& out) {
-  out.detail.set("warning", "the store is damaged, and was copied as it is; run `varve repair`");
+  out.detail.set("warning", "the store is damaged, and was copied as it is; run `" +
+                                model::repair_command(out.source_path) + '`');
 }
 
 // While its owner goes on writing: the units that are whole now, and a damaged segment as it is.

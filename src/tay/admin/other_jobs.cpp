@@ -9,6 +9,7 @@
 
 #include "base/shell_word.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 #include "tay/admin/affected_jobs.hpp"
 #include "tay/admin/restored_policies.hpp"
 #include "tay/read/job_values.hpp"
@@ -87,24 +88,25 @@ void state_joined_jobs(const BackupJobs& taken, Json::Array left, Json::Array sc
     jobs.push_back(affected_job(id, one.job.state, one.worker_key));
   }
   if (const std::uint64_t count = jobs.size(); count != 0) {
-    out.push_back({"jobs_recovered", model::Harm::none, model::Bound::exact, count,
-                   model::count_of(count, "job") + " will be taken from " + taken.from,
-                   std::move(jobs)});
+    out.push_back(model::consequence_of(
+        "jobs_recovered", model::Bound::exact, count,
+        model::count_of(count, "job") + " will be taken from " + taken.from, std::move(jobs)));
   }
   if (const std::uint64_t count = left.size(); count != 0) {
-    out.push_back({"follow_up", model::Harm::none, model::Bound::exact, count,
-                   "only the backup keeps its version of " + model::count_of(count, "job") +
-                       ", because the queue has another with the same id",
-                   std::move(left)});
+    out.push_back(model::consequence_of("follow_up", model::Bound::exact, count,
+                                        "only the backup keeps its version of " +
+                                            model::count_of(count, "job") +
+                                            ", because the queue has another with the same id",
+                                        std::move(left)));
   }
   if (const std::uint64_t count = schedules.size(); count != 0) {
-    out.push_back(
-        {"follow_up", model::Harm::none, model::Bound::exact, count,
-         fmt::format("the backup differs in {}, which no repair takes; before it expires, "
-                     "read `varve job schedules {} --json`, and let your program declare "
-                     "those that you want again",
-                     model::count_of(count, "schedule"), base::shell_word(taken.from)),
-         std::move(schedules)});
+    out.push_back(model::consequence_of(
+        "follow_up", model::Bound::exact, count,
+        fmt::format("the backup differs in {}, which no repair takes; before it expires, "
+                    "read `varve job schedules {} --json`, and let your program declare "
+                    "those that you want again",
+                    model::count_of(count, "schedule"), base::shell_word(taken.from)),
+        std::move(schedules)));
   }
 }
 
@@ -114,20 +116,22 @@ void state_other_policies(const Snapshot& queue, const Snapshot& backup,
   Json::Array settings;
   for (const model::IntentChange& change : intent_rules().compare(*backup.root, *queue.root)) {
     if (change.kind == model::IntentChange::Kind::policies_unknown) {
-      out.push_back({"follow_up", model::Harm::none, model::Bound::exact, 1,
-                     "the backup's policies cannot be compared, and are not taken; check `varve "
-                     "job policy`"});
+      out.push_back(model::consequence_of(
+          "follow_up", model::Bound::exact, 1,
+          "the backup's policies cannot be compared, and are not taken; check `varve "
+          "job policy`"));
       return;
     }
     settings.emplace_back(fmt::format("{}: {} is {}, and {} in the backup", change.name,
                                       change.setting, change.now.text(), change.restored.text()));
   }
   if (const std::uint64_t count = settings.size(); count != 0) {
-    out.push_back({"follow_up", model::Harm::none, model::Bound::exact, count,
-                   "the backup's policies differ in " + model::count_of(count, "setting") +
-                       ", which --list names; set those that you want with `varve job policy`, "
-                       "`pause` or `resume`",
-                   std::move(settings)});
+    out.push_back(model::consequence_of(
+        "follow_up", model::Bound::exact, count,
+        "the backup's policies differ in " + model::count_of(count, "setting") +
+            ", which --list names; set those that you want with `varve job policy`, "
+            "`pause` or `resume`",
+        std::move(settings)));
   }
 }
 

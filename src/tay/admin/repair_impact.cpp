@@ -8,6 +8,7 @@
 #include "engine/fill/fill.hpp"
 #include "model/beyond_salvage.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 #include "model/make_finding.hpp"
 #include "tay/admin/salvage_from_backup.hpp"
 #include "tay/payload/v2_records.hpp"
@@ -22,7 +23,6 @@ namespace {
 
 using model::Bound;
 using model::count_of;
-using model::Harm;
 
 // Names the lost jobs that a backup has, as recovered or as vanishing, and no longer counts their
 // records among those that nothing is known of.
@@ -42,19 +42,16 @@ void tell_backup_jobs(const BackupJobs& backup, bool are_taken, AffectedJobs& af
   if (affected.lost_records) {
     *affected.lost_records -= std::min(*affected.lost_records, backup.lost_records);
   }
-  if (are_taken) {
-    report.detail.set("taken_from", backup.from);
-  }
   if (const std::uint64_t count = recovered.size(); count != 0) {
-    model::add_consequence(
-        report,
-        {"jobs_recovered", Harm::none, Bound::exact, count,
-         count_of(count, "lost job") + " will be taken from " + backup.from, std::move(recovered)});
+    model::add_consequence(report, model::consequence_of("jobs_recovered", Bound::exact, count,
+                                                         count_of(count, "lost job") +
+                                                             " will be taken from " + backup.from,
+                                                         std::move(recovered)));
   }
   if (results != 0 && are_taken) {
-    model::add_consequence(
-        report, {"results_recovered", Harm::none, Bound::exact, results,
-                 count_of(results, "lost result") + " will be taken from " + backup.from});
+    model::add_consequence(report, model::consequence_of("results_recovered", Bound::exact, results,
+                                                         count_of(results, "lost result") +
+                                                             " will be taken from " + backup.from));
   } else if (results != 0) {
     model::add_consequence(report, results_vanish(results));
   }
@@ -77,11 +74,13 @@ void tell_lost_terms(io::Directory& root, const JobTable& jobs, SalvageReport& r
   }
   if (const std::uint64_t count = items.size(); count != 0) {
     model::add_consequence(
-        report, {"terms_lost", Harm::none, Bound::at_most, count,
-                 count_of(count, "job") +
-                     " may have lost a lock, an expiry or a timeout, and would run without it; if "
-                     "a job needs one, enqueue it again instead of releasing or retrying it",
-                 std::move(items)});
+        report,
+        model::consequence_of(
+            "terms_lost", Bound::at_most, count,
+            count_of(count, "job") +
+                " may have lost a lock, an expiry or a timeout, and would run without it; if "
+                "a job needs one, enqueue it again instead of releasing or retrying it",
+            std::move(items)));
   }
 }
 
@@ -131,6 +130,7 @@ SalvageImpact::SalvageImpact(const Snapshot& snapshot, const Examination& found,
                              const SalvageRequest& request, const EventBudget& budget)
     : snapshot_(snapshot),
       found_(found),
+      request_(request),
       holds_jobs_(request.options.contains("hold")),
       budget_(budget) {
   if (snapshot.v2 && snapshot.v2->manifest) {
@@ -305,6 +305,9 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
   }
   AffectedJobs affected = find_affected(jobs, doubts_all, holds);
   const bool has_backup_jobs = backup_ != nullptr && !backup_->jobs.empty();
+  if (has_backup_jobs && holds_jobs_) {
+    model::state_taken_from(backup_->from, request_, report);
+  }
   if (has_backup_jobs) {
     tell_backup_jobs(*backup_, holds_jobs_, affected, report);
   }
@@ -318,14 +321,16 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
   if (is_end_doubtful_ && (!doubts_all || hides_cut)) {
     model::add_consequence(
         report,
-        {"end_unfinished", Harm::none, Bound::at_least, 0,
-         "the log ends as after a crash, which loses no acknowledged change; if something else "
-         "shortened it, jobs may vanish, or run again unless you pass --hold"});
+        model::consequence_of(
+            "end_unfinished", Bound::at_least, 0,
+            "the log ends as after a crash, which loses no acknowledged change; if something else "
+            "shortened it, jobs may vanish, or run again unless you pass --hold"));
   }
   offer_other_ways(may_hold, is_renumbered, report);
   if (is_renumbered) {
-    model::add_consequence(report, {"renumbered", Harm::none, Bound::at_most, report.kept.records,
-                                    "events get new sequence numbers; jobs keep their ids"});
+    model::add_consequence(
+        report, model::consequence_of("renumbered", Bound::at_most, report.kept.records,
+                                      "events get new sequence numbers; jobs keep their ids"));
   }
   return holds;
 }

@@ -61,6 +61,7 @@ class SalvageImpact {
 
   const Snapshot& snapshot_;
   const Examination& found_;
+  const SalvageRequest& request_;
   bool holds_jobs_;
   EventBudget budget_;
   std::uint64_t first_change_ = 1;     // the sequence that follows the snapshots

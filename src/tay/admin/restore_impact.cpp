@@ -8,6 +8,7 @@
 
 #include "io/join.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 #include "tay/admin/affected_jobs.hpp"
 #include "tay/admin/salvage_retention.hpp"
 #include "tay/admin/write_steps.hpp"
@@ -174,22 +175,25 @@ std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string
     out.push_back(results_vanish(comparison.lost_results));
   }
   if (carries_over && comparison.loses_retention()) {
-    out.push_back({"retention_lost", model::Harm::changed, model::Bound::exact, 1,
-                   "the queue's retention cannot be carried over, so the backup's applies"});
+    out.push_back(model::consequence_of(
+        "retention_lost", model::Bound::exact, 1,
+        "the queue's retention cannot be carried over, so the backup's applies"));
   }
   if (const auto retention = comparison.returning_retention(); retention && carries_over) {
     out.push_back(retention_from_copy(*retention));
   }
   // carry_over() then leaves the backup's.
   if (carries_over && lacks_policies(files, replaced) && !lacks_policies(files, backup)) {
-    out.push_back({"policy_changes", model::Harm::changed, model::Bound::at_least, 0,
-                   "the queue has no policies, and gets those of the backup; check them with "
-                   "`varve job policy` before you start a worker"});
+    out.push_back(model::consequence_of(
+        "policy_changes", model::Bound::at_least, 0,
+        "the queue has no policies, and gets those of the backup; check them with "
+        "`varve job policy` before you start a worker"));
   }
   if (comparison.is_backup_torn()) {
-    out.push_back({"backup_torn", model::Harm::none, model::Bound::exact, 1,
-                   "the backup ends in an unfinished write, which `varve repair` then removes; a "
-                   "job server removes a torn tail by itself"});
+    out.push_back(model::consequence_of(
+        "backup_torn", model::Bound::exact, 1,
+        "the backup ends in an unfinished write, which a repair then removes; a "
+        "job server removes a torn tail by itself"));
   }
   return out;
 }

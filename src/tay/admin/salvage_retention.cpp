@@ -2,6 +2,7 @@
 #include "tay/admin/salvage_retention.hpp"
 
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 #include "tay/admin/salvage_from_backup.hpp"
 #include "tay/admin/write_steps.hpp"
 #include "tay/write/epoch_writer.hpp"
@@ -36,10 +37,11 @@ std::optional<Manifest> manifest_with_one_bit_corrected(const Snapshot& snapshot
 }  // namespace
 
 Consequence retention_from_copy(std::chrono::minutes retention) {
-  return {"follow_up", model::Harm::none, model::Bound::exact, 1,
-          "the retention is that of the copy, " + retention_text(retention) +
-              "; if you changed it since, run `varve compact STORE --retention TIME` "
-              "before you start a worker"};
+  return model::consequence_of(
+      "follow_up", model::Bound::exact, 1,
+      "the retention is that of the copy, " + retention_text(retention) +
+          "; if you changed it since, run `varve compact STORE --retention TIME` "
+          "before you start a worker");
 }
 
 Manifest manifest_with_retention(io::FileSystem& files, const Snapshot& snapshot,
@@ -55,9 +57,10 @@ Manifest manifest_with_retention(io::FileSystem& files, const Snapshot& snapshot
     return *copied;
   }
   model::add_consequence(
-      report, {"retention_lost", model::Harm::changed, model::Bound::exact, 1,
-               "the retention is lost with the manifest, so the queue will keep ended jobs "
-               "forever; set it again with `varve compact STORE --retention TIME`"});
+      report, model::consequence_of(
+                  "retention_lost", model::Bound::exact, 1,
+                  "the retention is lost with the manifest, so the queue will keep ended jobs "
+                  "forever; set it again with `varve compact STORE --retention TIME`"));
   return {};
 }
 

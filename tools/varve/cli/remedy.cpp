@@ -100,9 +100,13 @@ bool lacks_pointer(const Session& session, const Error& error, const std::string
   return found && found->format->descriptor().job_queue != nullptr;
 }
 
+bool is_broken(const Error& error) {
+  return error.code == ErrorCode::damaged || error.code == ErrorCode::torn;
+}
+
 std::string next_step(const Session& session, const Error& error, const std::string& store) {
   const Command& verb = session.command();
-  const bool broken = error.code == ErrorCode::damaged || error.code == ErrorCode::torn;
+  const bool broken = is_broken(error);
   if (model::is_unreadable(error) && error.path.starts_with(store)) {
     return fmt::format(
         "check the disk first (dmesg, smartctl), and if it is failing, copy it with ddrescue; then "
@@ -156,7 +160,10 @@ std::string next_step(const Session& session, const Error& error, const std::str
   }
   if (error.code == ErrorCode::locked && verb.name == "repair" &&
       error.reason != reasons::k_changed) {
-    return "stop the store's server or writer first, and any application that has it open";
+    return store::use_of_store(session.context().files, store) == store::StoreUse::feed_archive
+               ? "its feed is running, so restart the feed, which then repairs the archive by "
+                 "itself; to repair it from backups, stop the feed first"
+               : "stop the store's server or writer first, and any application that has it open";
   }
   if (io::is_out_of_space(error) && !io::names_space_to_free(error) &&
       lists_word("backup compact convert salvage repair", verb.name)) {
@@ -204,12 +211,17 @@ std::string error_with_remedy(const Session& session, const Error& error,
     text = session.command().name + " refused: " + text;
   }
   const std::string next = next_step(session, error, store);
-  // The library's own mention of the repair names no store, and knows no variant.
-  constexpr std::string_view k_plain_advice = "; run `varve repair`";
-  if (text.ends_with(k_plain_advice) && next.contains("`varve repair")) {
-    text.resize(text.size() - k_plain_advice.size());
+  // The library's own mention of the repair knows no variant, and may name no store.
+  for (const std::string& command : {std::string("varve repair"), model::repair_command(store)}) {
+    if (const std::string plain = "; run `" + command + '`';
+        text.ends_with(plain) && !next.empty() && is_broken(error)) {
+      text.resize(text.size() - plain.size());
+    }
   }
-  return next.empty() || text.contains(model::repair_command(store)) ? text : text + "; " + next;
+  if (!next.empty() && !text.contains(model::repair_advice(store))) {
+    text += "; " + next;
+  }
+  return store::with_repair_path(std::move(text), session.context().files, store);
 }
 
 std::string advice_on_damage(const Session& session, const std::string& store) {

@@ -8,6 +8,7 @@
 #include "cli/open.hpp"
 #include "io/read_meter.hpp"
 #include "model/snapshot.hpp"
+#include "store/damage_advice.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/inspect/map_page.hpp"
 #include "verbs/output_file.hpp"
@@ -101,6 +102,10 @@ std::string picture_text(const Session& session, const StoreMapPicture& picture)
       fmt::format("{}  {}  ({})\n", style.of(picture.verdict, to_text(picture.verdict)),
                   style.bold(printable(picture.path)), picture.format);
   const std::size_t width = std::max(k_narrowest, session.width() - 4);
+  const auto message_of = [&](const Finding& finding) {
+    return printable(
+        store::with_repair_path(finding.message, session.context().files, picture.path));
+  };
   for (const MapFile& file : picture.files) {
     if (file.units.empty()) {
       continue;
@@ -113,7 +118,7 @@ std::string picture_text(const Session& session, const StoreMapPicture& picture)
         if (finding.severity != Severity::note) {
           out += fmt::format("  {} @{} {}: {}\n",
                              style.of(finding.severity, to_text(finding.severity)), finding.offset,
-                             printable(finding.code), printable(finding.message));
+                             printable(finding.code), message_of(finding));
         }
       }
     }
@@ -121,7 +126,7 @@ std::string picture_text(const Session& session, const StoreMapPicture& picture)
   for (const Finding& finding : picture.elsewhere) {
     if (finding.severity != Severity::note) {
       out += fmt::format("\n{} {}: {}\n", style.of(finding.severity, to_text(finding.severity)),
-                         printable(finding.code), printable(finding.message));
+                         printable(finding.code), message_of(finding));
     }
   }
   return out + fmt::format("\n{} verified  {} unchecked  {} warning  {} damaged\n",

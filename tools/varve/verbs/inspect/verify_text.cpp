@@ -12,6 +12,7 @@
 #include "engine/fill/fill.hpp"
 #include "io/join.hpp"
 #include "model/beyond_salvage.hpp"
+#include "model/repair_advice.hpp"
 #include "remote/common/address.hpp"
 #include "store/damage_advice.hpp"
 #include "terminal/numbers.hpp"
@@ -47,7 +48,8 @@ std::string verdict_line(const Session& session, const VerifyReport& report, boo
       session.style().bold(printable(report.path)), report.format, report.version, says);
 }
 
-std::string findings_text(const Session& session, const FindingList& findings) {
+std::string findings_text(const Session& session, const std::string& path,
+                          const FindingList& findings) {
   Table table(5);
   const bool several_files = std::any_of(findings.findings().begin(), findings.findings().end(),
                                          [](const Finding& f) { return !f.file.empty(); });
@@ -55,7 +57,8 @@ std::string findings_text(const Session& session, const FindingList& findings) {
   table.add({style.dim("severity"), several_files ? style.dim("file") : "", style.dim("offset"),
              style.dim("code"), style.dim("description")});
   for (const Finding& finding : findings.findings()) {
-    std::string message = printable(finding.message);
+    std::string message =
+        printable(store::with_repair_path(finding.message, session.context().files, path));
     if (const std::string values = disagreement_of(finding); !values.empty()) {
       message += (message.empty() ? "" : "; ") + values;
     }
@@ -275,11 +278,11 @@ std::string carried_options(const Session& session, const Command& verb) {
   return out;
 }
 
-std::string fill_advice(const Session& session) {
+std::string fill_advice(const Session& session, const std::string& store) {
   return advice_lines(
       session,
-      "If you have a backup or another copy, run `varve repair` with --backups DIR. "
-      "It takes the lost bytes from there, and keeps everything newer.");
+      "If you have a backup or another copy, run `" + model::repair_command(store) +
+          " --backups DIR`. It takes the lost bytes from there, and keeps everything newer.");
 }
 
 std::string shell_word(const std::string& text) {
@@ -314,7 +317,7 @@ std::string verify_text(const Session& session, const Format& format, const Veri
       (terminal::is_terminal(session.context().output) ? static_cast<std::uint64_t>(routine) : 0);
   std::string out = verdict_line(session, report, shows_findings);
   if (shows_findings) {
-    out += '\n' + findings_text(session, findings) + '\n';
+    out += '\n' + findings_text(session, report.path, findings) + '\n';
   }
   out += segments_text(session, report);
   out += counts_text(report, session.has("quick"), elapsed_s);

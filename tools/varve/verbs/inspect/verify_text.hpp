@@ -29,6 +29,6 @@ std::string place_of(const Finding& finding);
 std::string disagreement_of(const Finding& finding);
 
 // The first lines under "next" in the dry run of a damaged store's salvage.
-std::string fill_advice(const Session& session);
+std::string fill_advice(const Session& session, const std::string& store);
 
 }  // namespace varve::cli

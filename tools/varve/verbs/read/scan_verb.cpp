@@ -8,6 +8,7 @@
 #include "engine/verdict_sink.hpp"
 #include "model/cursor.hpp"
 #include "model/typed_tables.hpp"
+#include "store/damage_advice.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/inspect/verify_text.hpp"
 
@@ -45,7 +46,7 @@ void FindingPrinter::add(Finding finding) {
   std::string text = fmt::format("{}: {}: {}: {}", store_, place_of(finding),
                                  to_text(finding.severity), finding.code);
   if (!finding.message.empty()) {
-    text += ": " + finding.message;
+    text += ": " + store::with_repair_path(finding.message, session_.context().files, store_);
   }
   if (const std::string values = disagreement_of(finding); !values.empty()) {
     text += fmt::format(" ({})", values);

@@ -13,6 +13,7 @@
 #include "base/shell_word.hpp"
 #include "cli/open.hpp"
 #include "model/consequences.hpp"
+#include "model/effect.hpp"
 #include "remote/common/address.hpp"
 #include "terminal/style.hpp"
 #include "verbs/lines/text_input.hpp"
@@ -79,8 +80,7 @@ std::string method_words(const RepairReport& plan) {
     case RepairMethod::none:
       break;
   }
-  const bool has_read_all =
-      std::ranges::count(plan.consequences, "backup_unreadable", &Consequence::code) == 0;
+  const bool has_read_all = !model::has_effect(plan.consequences, "backup_unreadable");
   return plan.backups_found != 0 && plan.needs.harm && has_read_all
              ? "salvage what is intact, since no backup can fill the damage"
              : "salvage what is intact";
@@ -100,7 +100,7 @@ std::string further_steps(const RepairReport& plan) {
 }
 
 bool is_store_missing(const RepairReport& plan) {
-  return std::ranges::count(plan.consequences, "store_missing", &Consequence::code) != 0;
+  return model::has_effect(plan.consequences, "store_missing");
 }
 
 // The risks that --yes alone does not accept. The consequences have the amounts.
@@ -110,7 +110,7 @@ std::string risks_text(const Session& session, const RepairReport& plan) {
   if (is_store_missing(plan)) {
     out += plan_line(session, "Refuse if the store was moved, or if its volume is not mounted.");
   } else if (plan.needs.discard_newer && plan.method != RepairMethod::restore &&
-             std::ranges::count(plan.consequences, "changes_undone", &Consequence::code) == 0) {
+             !model::has_effect(plan.consequences, "changes_undone")) {
     out += plan_line(session, "This may discard intact records, which stay in the original.");
   } else if (plan.needs.discard_newer) {
     out += plan_line(session, plan.method == RepairMethod::restore
@@ -292,10 +292,11 @@ const Registration k_repair({
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"repair jobs --backups /mnt/backups", "repair it with the regular backups"},
                  {"repair jobs --dry-run --list", "show the plan and the jobs that it affects"},
-                 {"repair jobs --backups /mnt/backups --yes", "accept a loss without a question"}},
+                 {"repair jobs --backups /mnt/backups --yes", "accept a loss without a question"},
+                 {"repair jobs --restore fetched", "make the store on a new machine"}},
     .options = {{"backups", "DIR", "a directory of `backup --into`, or one backup"},
                 {"restore", "BACKUP",
-                 "with --yes: return to this backup, and give up all that is newer"},
+                 "return to this backup, or on a new machine to the newest in a directory"},
                 {"yes", "", "accept a plan that loses, holds or renumbers something", 'y'},
                 {"discard-newer", "", "with --yes: also one that gives up intact, newer data"},
                 {"accept-unproven", "",

@@ -9,6 +9,7 @@
 #include "cli/open.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/fill_rules.hpp"
+#include "model/effect.hpp"
 #include "model/repair_advice.hpp"
 #include "model/table_options.hpp"
 #include "store/repair/repair_backups.hpp"
@@ -137,8 +138,7 @@ std::string doubt_hints(const Session& session, const Format& format,
         "restored, or truncated on purpose, since\n",
         command, may_hold ? " --hold" : "", operands, counted(count, "record"));
   }
-  if (may_hold && std::ranges::count(salvaged.report.consequences, "end_unfinished",
-                                     &model::Consequence::code) != 0) {
+  if (may_hold && model::has_effect(salvaged.report.consequences, "end_unfinished")) {
     return fmt::format(
         "{} --hold {}\n    holds every unfinished job; choose it unless a crash explains the end\n",
         command, operands);
@@ -298,7 +298,8 @@ std::string report_text(const Session& session, const Format& format,
   if (report.target.empty()) {
     const bool may_fill = report.verdict == Verdict::damaged && !session.has("fill-from");
     return out + fmt::format("{}\n{}  varve salvage{} {} -o NEW  # write the new store\n",
-                             session.style().bold("next"), may_fill ? fill_advice(session) : "",
+                             session.style().bold("next"),
+                             may_fill ? fill_advice(session, report.path) : "",
                              repeated_options(session), shell_word(report.path));
   }
   return out + fmt::format("new store: {}\nomitted data and the receipt salvage.json: {}\n",

@@ -41,11 +41,13 @@ struct FillOutcome {
   std::uint64_t filled_bytes = 0;
   std::uint64_t unproven_bytes = 0;  // among those
   std::uint64_t unproven_records = 0;
+  std::uint64_t unproven_pages = 0;  // of a document
   // Some of those are not merely unproven: the store shows that the copy is of another history.
   bool has_contradicted_bytes = false;
   // What only k_fill_unproven_option would take, and the newest copy that has some of it.
   std::uint64_t untaken_records = 0;
   std::uint64_t untaken_bytes = 0;
+  std::uint64_t untaken_pages = 0;
   std::string untaken_from;
   // The newest verified copy, if it may have what no fill can take; otherwise empty.
   std::string restore_from;

@@ -94,6 +94,7 @@ void FilledStore::sum_up() {
     outcome_.filled_bytes += offer.patch.length;
     outcome_.unproven_bytes += offer.is_proven() ? 0 : offer.patch.length;
     outcome_.unproven_records += offer.is_proven() ? 0 : offer.records;
+    outcome_.unproven_pages += offer.proof == Proof::page_may_be_reused ? 1 : 0;
     if (std::ranges::count(outcome_.used_copies, offer.copy) == 0) {
       outcome_.used_copies.push_back(offer.copy);
     }
@@ -102,6 +103,7 @@ void FilledStore::sum_up() {
     if (is_untaken(offer)) {
       outcome_.untaken_records += offer.records;
       outcome_.untaken_bytes += offer.patch.length;
+      outcome_.untaken_pages += offer.proof == Proof::page_may_be_reused ? 1 : 0;
       if (outcome_.untaken_from.empty()) {
         outcome_.untaken_from = offer.copy;
       }
@@ -201,7 +203,13 @@ void FilledStore::describe_fill(SalvageReport& report) const {
                        "the store lacks " + count_of(count, "record") +
                            " of the copy; unless they were removed on purpose, they are lost"));
   }
-  if (const std::uint64_t count = outcome_.unproven_bytes; count != 0) {
+  if (const std::uint64_t pages = outcome_.unproven_pages; pages != 0) {
+    add_consequence(
+        report, consequence_of("unproven_pages", Bound::at_most, pages,
+                               "the value reads without a fault with " + count_of(pages, "page") +
+                                   " of the backup, but any that was written again since would "
+                                   "bring back older values"));
+  } else if (const std::uint64_t count = outcome_.unproven_bytes; count != 0) {
     add_consequence(
         report, consequence_of(
                     "unproven_fill", Bound::at_most, count,

@@ -11,6 +11,8 @@
 //   2. A data page that was written after it is the same in both.
 //   3. No page has the same epoch in both and other contents, as two histories would give it.
 //
+// Without that proof, the page may still be offered as unproven (fill_unproven.hpp).
+//
 // A journal's checksums form a chain that begins with its header's epoch. So if the store has the
 // last checksum of the copy's journal in its place, that proves the journal and its header. But a
 // power failure can leave that checksum behind, so the store must have no other transaction before.
@@ -24,6 +26,7 @@
 #include <utility>
 
 #include "engine/fill/fill_rules.hpp"
+#include "kladde/admin/fill_unproven.hpp"
 #include "kladde/codec/codec.hpp"
 #include "kladde/codec/statement.hpp"
 #include "kladde/commands/append.hpp"
@@ -157,6 +160,15 @@ Result<bool> differs_in_one_sector(model::FileWindow& store, model::FileWindow& 
   return differing.size() == 1 && differing.front() != 0;
 }
 
+LoadRequest load_request_of(const model::FillWork& work) {
+  LoadRequest load;
+  const auto dialect = work.request.options.find("dialect");
+  load.dialect =
+      dialect != work.request.options.end() && dialect->second == "b" ? Dialect::b : Dialect::a;
+  load.max_memory_bytes = work.request.max_memory_bytes;
+  return load;
+}
+
 // The candidates for which rule 1 holds.
 Result<std::set<std::uint64_t>> find_unreused(const model::FillWork& work, model::FileWindow& store,
                                               model::FileWindow& copy,
@@ -165,12 +177,8 @@ Result<std::set<std::uint64_t>> find_unreused(const model::FillWork& work, model
   if (candidates.empty()) {
     return out;
   }
-  LoadRequest load;
-  const auto dialect = work.request.options.find("dialect");
-  load.dialect =
-      dialect != work.request.options.end() && dialect->second == "b" ? Dialect::b : Dialect::a;
+  LoadRequest load = load_request_of(work);
   load.check_data = false;
-  load.max_memory_bytes = work.request.max_memory_bytes;
   VARVE_ASSIGN(const auto file, work.files.open_file(work.store, io::OpenMode::read));
   Candidates in_use = candidates;
   for (const Generation generation : {Generation::newer, Generation::older}) {
@@ -408,13 +416,19 @@ Result<void> prove_pages(model::FillWork& work) {
   std::pair<std::uint64_t, std::uint64_t> last_shared;  // the epoch and number of a data page
   bool diverges = false;
   Candidates candidates;
+  std::vector<PageNumber> damaged;  // also those that a damaged table page hides
   // A shortened file stays short: with its pages back, a lost journal would pass for an empty one.
   const std::uint64_t pages = std::min(copy.file.size, store.file.size) / k_page_bytes;
   for (std::uint64_t number = 0; number < pages; ++number) {
     VARVE_ASSIGN(const auto own, intact_page(store, number));
     VARVE_ASSIGN(auto good, intact_page(copy, number));
-    if (good && !own && faulty.contains(number) && !is_kept_journal_page(work.survey, number)) {
-      candidates.emplace(number, *std::move(good));
+    if (good && !own && !is_kept_journal_page(work.survey, number)) {
+      if (number >= k_slot_count) {
+        damaged.push_back(static_cast<PageNumber>(number));
+      }
+      if (faulty.contains(number)) {
+        candidates.emplace(number, *std::move(good));
+      }
     } else if (good && own && own->epoch == good->epoch) {
       diverges = diverges || own != good;
       last_shared =
@@ -440,6 +454,9 @@ Result<void> prove_pages(model::FillWork& work) {
     } else if (number == journal.slot && !diverges) {
       VARVE_TRY(offer_newer_header(work, store, copy, journal.slot, page));
     }
+  }
+  if (work.offers.empty() && !candidates.empty() && !diverges) {
+    VARVE_TRY(offer_unproven_pages(work, load_request_of(work), damaged));
   }
   if (work.offers.empty() && !work.survey.damaged.empty()) {
     work.offers.push_back({"", work.copy, {}, 0, model::Proof::page_may_be_reused});

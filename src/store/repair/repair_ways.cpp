@@ -220,6 +220,26 @@ void RepairWays::add_thorough_ways() {
   }
 }
 
+// The pages are offered only if they leave no fault, so this needs none of the best way's options.
+void RepairWays::add_way_with_unproven_pages() {
+  auto way = try_way(WayKind::unproven, {{model::k_fill_unproven_option, "1"}});
+  Consequence* const doubt =
+      way ? model::find_effect(way->consequences, "unproven_pages") : nullptr;
+  if (doubt == nullptr) {
+    return;
+  }
+  // The entries that would otherwise be lost are those to check.
+  for (const Consequence& one : ways_[choice_of_salvage().index].consequences) {
+    if (one.harm != Harm::none) {
+      doubt->items.insert(doubt->items.end(), one.items.begin(), one.items.end());
+    }
+  }
+  // The doubt is no amount of harm. It needs its own consent, and any loss is worth it.
+  way->facts.wrong.count -= doubt->count;
+  way->facts.is_unproven = true;
+  ways_.push_back(*std::move(way));
+}
+
 void RepairWays::add_unproven_way() {
   if (!request_.options.contains(model::k_fill_from_option) ||
       request_.options.contains(model::k_fill_unproven_option)) {
@@ -235,6 +255,10 @@ void RepairWays::add_unproven_way() {
       return;
     }
     untaken = proven.untaken_records;
+    if (proven.untaken_pages != 0) {
+      add_way_with_unproven_pages();
+      return;
+    }
   }
   model::WayOptions added = best.added;
   added.emplace(model::k_fill_unproven_option, "1");

@@ -77,6 +77,7 @@ class RepairWays {
   void add_offered_ways();
   void add_thorough_ways();
   void add_unproven_way();
+  void add_way_with_unproven_pages();
 
   const Format& format_;
   io::FileSystem& files_;

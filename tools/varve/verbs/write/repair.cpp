@@ -119,7 +119,11 @@ std::string risks_text(const Session& session, const RepairReport& plan) {
                                   : "This discards intact data: the changes since the last flush "
                                     "but one.");
   }
-  if (plan.needs.unproven && has_backup) {
+  if (model::has_effect(plan.consequences, "unproven_pages")) {
+    out += plan_line(
+        session,
+        "Nothing proves that the backup's pages are the damaged ones, and nothing contradicts it.");
+  } else if (plan.needs.unproven && has_backup) {
     out += plan_line(session,
                      "Nothing proves that the store still had what the backup supplies. "
                      "Refuse if it was restored, or truncated on purpose, after " +

@@ -175,6 +175,11 @@ struct FillRules {
                                              const WriteRequest& dry_run) const {
     return format.recover(files, path, dry_run);
   }
+  // Durably adds the empty files without which no writer starts, to the store at `path` that a
+  // repair has just put there.
+  virtual Result<void> prepare_for_writer(io::FileSystem&, const std::string& /*path*/) const {
+    return {};
+  }
   // The option with which a salvage finds every intact record, if it needs one.
   virtual std::string_view thorough_option() const { return {}; }
   // Sentences on what a clean store may have lost without a trace.

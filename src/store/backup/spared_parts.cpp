@@ -62,6 +62,10 @@ Result<SparedParts::Parts> SparedParts::damaged_parts(const std::string& copy) c
 }
 
 Result<void> SparedParts::survey_newest() {
+  if (const model::IntentRules* const rules = format_.descriptor().intent;
+      rules != nullptr && rules->watch_for_loss != nullptr) {
+    lost_intent_ = rules->watch_for_loss(files_, newest_);
+  }
   // The older copies get the quick check, so only its parts can be compared with theirs.
   if (!is_newest_verified_ || !wanted_.empty()) {
     VARVE_ASSIGN(wanted_, damaged_parts(newest_));
@@ -100,6 +104,13 @@ Result<void> SparedParts::add_older(const std::string& copy, BackupFacts& facts)
     surveyed_ = survey_newest();
   }
   VARVE_TRY(*surveyed_);
+  if (lost_intent_ && facts.verified) {
+    VARVE_ASSIGN(facts.intact_part, lost_intent_(copy));
+    if (!facts.intact_part.empty()) {
+      facts.part_is_missing = true;
+      lost_intent_ = nullptr;
+    }
+  }
   VARVE_ASSIGN(const auto present, model::list_side_files(format_, files_, copy));
   for (const auto& [file, found] : present) {
     if (!found.must_remain() || known_.contains(file)) {

@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 
+#include "engine/backup/intent.hpp"
 #include "store/backup/prune_plan.hpp"
 #include "varve/store.hpp"
 
@@ -41,6 +42,7 @@ class SparedParts {
   std::string newest_;
   bool is_newest_verified_ = false;
   std::optional<Result<void>> surveyed_;
+  model::LostIntent lost_intent_;  // until a verified copy has shown such a loss
   Parts wanted_;                   // no verified copy so far has them intact
   std::set<std::string> missing_;  // those of them that `newest` lacks without a warning
   std::set<std::string> known_;    // the side files that `newest` has, or that were wanted

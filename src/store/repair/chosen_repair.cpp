@@ -351,6 +351,9 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
             .value_or(StoreCondition{Verdict::damaged});
     plan.has_backup_faults = saved.verdict != Verdict::clean || !saved.warnings.empty();
     plan.warnings = saved.warnings;
+    std::erase_if(plan.warnings, [&store](const Finding& one) {  // see prepare_for_writer()
+      return model::kind_of(store.format.descriptor().entries, one.file) == model::EntryKind::lock;
+    });
   }
   if (store.is_gone()) {
     // The store may be intact elsewhere, so no unattended --yes must put an older one here.

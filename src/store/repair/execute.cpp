@@ -10,6 +10,7 @@
 #include "base/ensure.hpp"
 #include "engine/backup/backup_name.hpp"
 #include "engine/fill/fill.hpp"
+#include "engine/fill/fill_rules.hpp"
 #include "engine/fill/survey.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
@@ -282,6 +283,10 @@ Result<void> check_result(const RepairSubject& store, RepairReport& report) {
 
 Result<void> execute(RepairSubject& store, RepairPlan& plan) {
   VARVE_TRY(run_steps(store, plan));
+  if (plan.report.method != RepairMethod::recover) {
+    VARVE_TRY(
+        model::fill_rules_of(store.format).prepare_for_writer(store.files.inner(), store.path));
+  }
   store.held.reset();
   return check_result(store, plan.report);
 }

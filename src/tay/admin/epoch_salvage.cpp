@@ -122,11 +122,14 @@ Result<EpochSurvey> survey_epoch(io::FileSystem& files, const Snapshot& snapshot
     std::ranges::copy(out.recovered.replayed, std::back_inserter(out.applied));
   }
   if (!out.recovered.jobs.empty()) {
-    VARVE_TRY(out.terms.add_from_backup(files, *snapshot.root, out.recovered.from, out.found.jobs));
+    VARVE_TRY(out.terms.add_from_backup(files, *snapshot.root, out.recovered.from, out.found));
+    out.terms.expect_additions();
   }
   // Jobs also return with the bytes of a fill. A copy that cannot be read is passed over.
   for (const std::string& copy : model::context_of(request).copies) {
-    std::ignore = out.terms.add_from_backup(files, *snapshot.root, copy, out.found.jobs);
+    if (!model::context_of(request).abandoned_copies.contains(copy)) {
+      std::ignore = out.terms.add_from_backup(files, *snapshot.root, copy, out.found);
+    }
   }
   std::ranges::sort(out.applied);
   return out;
@@ -176,6 +179,12 @@ class EpochSalvage {
     report_.detail.set("store_id", base::to_hex(manifest_.store_id))
         .set("epoch", survey_.rebuild ? "rebuilt" : "copied");
     VARVE_ASSIGN(const Holds holds, state_impact());
+    // Without both of its files of terms, a queue looks like one that never had any.
+    if (const std::string& backup = survey_.terms.lost_terms_from(); !backup.empty()) {
+      report_.verdict = worse(report_.verdict, Verdict::damaged);
+      model::add_consequence(report_, survey_.terms.consequence());
+      model::state_taken_from(backup, request_, report_);
+    }
     if (output_ != nullptr) {
       VARVE_TRY(end_store(files, holds));
     }

@@ -2,9 +2,11 @@
 // A segment keeps its name and bytes for as long as its epoch lasts, and a compaction starts an
 // epoch of another name. So only files of the same path are compared.
 #include <algorithm>
+#include <cerrno>
 
 #include "engine/fill/fill_rules.hpp"
 #include "io/join.hpp"
+#include "io/take_after.hpp"
 #include "tay/codec/objects.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/commands/append.hpp"
@@ -165,12 +167,27 @@ struct QueueFillRules final : model::LogFillRules {
     VARVE_TRY(LogFillRules::make_offers(work));
     return prove_base_segments(work);
   }
+  // An intact queue does not get its lock file back, because a server may still hold the deleted
+  // one.
+  Result<void> prepare_for_writer(io::FileSystem& files, const std::string& path) const override {
+    VARVE_ASSIGN(const auto root, files.open_directory(path));
+    const auto lock = root->open_file(k_lock_name, io::OpenMode::create_exclusive);
+    if (!lock && lock.error().system_errno == EEXIST) {
+      return {};
+    }
+    VARVE_TRY(lock);
+    VARVE_TRY(io::take_after(**lock, *root, io::replaced_or(*root, k_store_v2_name, k_store_name),
+                             io::MadeFor::writing));
+    VARVE_TRY((*lock)->sync());
+    return root->sync();
+  }
   bool covers_whole_file(const Finding& finding) const override {
     return finding.code == "mismatch_segment_crc" || finding.code == "store_id";
   }
   std::string_view blind_spots() const override {
-    return "A queue cannot show that its newest records, its policies or its holds were deleted. "
-           "Jobs then vanish or run again, and paused or limited queues run at full speed; `varve "
+    return "A queue cannot show that its newest records, its policies, its locks or its holds were "
+           "deleted. Jobs then vanish or run again, and paused or limited queues run at full "
+           "speed; `varve "
            "job policy` prints the policies that remain.";
   }
 };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/admin/restored_policies.hpp"
 
+#include "tay/admin/salvaged_terms.hpp"
 #include "tay/queue/policy_file.hpp"
 
 namespace varve::tay {
@@ -36,7 +37,8 @@ std::vector<IntentChange> compare_policies(const io::Directory& backup,
 }  // namespace
 
 const model::IntentRules& intent_rules() {
-  static const model::IntentRules rules{.compare = compare_policies};
+  static const model::IntentRules rules{.compare = compare_policies,
+                                        .watch_for_loss = watch_for_lost_terms};
   return rules;
 }
 

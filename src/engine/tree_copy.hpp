@@ -50,6 +50,9 @@ struct CopyMember {
   std::uint64_t hole_bytes = 0;
   // If set: sees the whole copy while it is made.
   SeeBytes watch = {};
+  // If set: an earlier version, with which the copy shares its equal blocks where the file system
+  // can clone (patched_clone.hpp).
+  std::shared_ptr<const io::File> earlier = {};
 
   // Sets `open` to return this file, unless it is null.
   void read_from(std::shared_ptr<const io::File> pinned);
@@ -70,7 +73,8 @@ struct Omissions {
 struct CopiedFile {
   std::string path;  // relative to the new tree
   std::uint64_t bytes = 0;
-  std::string sha256;  // hex
+  std::string sha256;     // hex
+  bool is_clone = false;  // of CopyMember::earlier, with nothing written
 };
 
 class TreeCopy {
@@ -91,7 +95,8 @@ class TreeCopy {
 
  private:
   Result<std::unique_ptr<io::File>> create(const std::string& path);
-  Result<CopiedFile> copy_file(const io::File& source, const CopyMember& member,
+  // `source` is null if the member has its own content.
+  Result<CopiedFile> copy_file(const io::File* source, const CopyMember& member,
                                const std::string& to);
   Result<std::optional<CopiedFile>> copy_foreign(const io::File& source, CopyMember member,
                                                  const std::string& to);
@@ -105,6 +110,9 @@ class TreeCopy {
 // Shows `see` the bytes [begin, end) without reading holes. Fails as sha256_of_prefix() does.
 Result<void> read_in_order(const io::File& file, std::uint64_t begin, std::uint64_t end,
                            const SeeBytes& see);
+
+// The offset after which the file is one hole.
+Result<std::uint64_t> end_of_data(const io::File& file);
 
 // The SHA-256 of the first `length` bytes, in hex. ErrorCode::locked, reason "changed", if the file
 // is shorter.

@@ -138,6 +138,18 @@ class NewMachine(RepairTest):
         self.assertEqual(self.held(self.work / "jobs"), RECORDS + 1)
         self.varve("repair", "jobs", "--restore", "backups", "--yes", expect=66)
 
+    def test_the_backup_of_an_empty_store_is_called_that(self):
+        for kind in formats("arena", "jss", "tay2"):
+            with self.subTest(kind):
+                self.varve("init", "--format", *INIT[kind], kind)
+                for is_empty in (True, False):
+                    self.varve("backup", kind, *KEEP)
+                    plan = " ".join(" ".join(self.repair("new", "--restore", "backups",
+                                                         expect=2)).split())
+                    self.assertEqual("the backup of an empty store" in plan, is_empty)
+                    self.add(kind, self.work / kind, 0)
+                remove(*self.work.iterdir())
+
     def test_a_damaged_backup_is_not_advised_again(self):
         store, extents = self.backed_up("jss")
         (backup,) = self.work.glob("backups/*")

@@ -22,7 +22,7 @@ class Advice(Routine):
             log.append_batch([b"one", b"two"])
             log.truncate_from(1)
         Path("outbox/CURRENT").unlink()
-        self.assertRaisesRegex(varve.Error, "run `varve repair`", varve.open_log, "outbox")
+        self.assertRaisesRegex(varve.Error, "run `varve repair outbox`", varve.open_log, "outbox")
 
     def test_a_queue_filled_without_proof_still_holds_its_jobs(self):
         for way in ("empty", "remove"):

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 if(TARGET varve_tool AND VARVE_PYTHON)
-  foreach(name access_list advice command gap_list gap_states monitor replaced_store)
+  foreach(name access_list advice command gap_list gap_states lost_terms monitor replaced_store)
     add_test(NAME repair.${name}
              COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_LIST_DIR}/${name}_test.py")
     set_tests_properties(repair.${name} PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
@@ -10,8 +10,8 @@ if(COMMAND varve_aged_test)
   varve_aged_test(repair.single_damage "${CMAKE_CURRENT_LIST_DIR}/single_damage_test.py")
 endif()
 if(TARGET varve_tool AND TARGET varve_python)
-  foreach(name keeps nightly nightly_advice nightly_consumers nightly_drops nightly_pruning
-               queue_backup)
+  foreach(name busy_backup cloned_backup keeps nightly nightly_advice nightly_consumers
+               nightly_drops nightly_pruning queue_backup)
     add_test(NAME repair.${name}
              COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/${name}_test.py")
     set_tests_properties(repair.${name} PROPERTIES ENVIRONMENT

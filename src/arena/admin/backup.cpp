@@ -241,18 +241,6 @@ void mark_final_files(const StoreMap& map, model::CopyRequest& copy) {
   }
 }
 
-// The offset after which the file is one hole.
-Result<std::uint64_t> end_of_data(const io::File& file) {
-  for (std::uint64_t end = 0;;) {
-    VARVE_ASSIGN(const auto data, file.next_data(end));
-    if (!data) {
-      return end;
-    }
-    VARVE_ASSIGN(const std::uint64_t hole, file.next_hole(*data));
-    end = std::max(hole, *data + 1);
-  }
-}
-
 // Hashing the hole of a segment that ended early would cost far more than copying its records. A
 // hole that one frame could explain is kept, so a log of filled segments is copied as it is.
 Result<void> omit_long_holes(const StoreMap& map, model::CopyRequest& copy) {
@@ -262,7 +250,7 @@ Result<void> omit_long_holes(const StoreMap& map, model::CopyRequest& copy) {
     }
     VARVE_ASSIGN(const auto file,
                  map.live->open_file(io::split_path(member.path).name, io::OpenMode::read));
-    VARVE_ASSIGN(const std::uint64_t end, end_of_data(*file));
+    VARVE_ASSIGN(const std::uint64_t end, model::end_of_data(*file));
     if (end != 0 && end + k_max_frame_bytes < member.length &&
         member.length == map.geometry.segment_bytes) {
       member.hole_bytes = member.length - end;

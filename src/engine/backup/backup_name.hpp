@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The names that `backup --into` gives: STORE-NUMBER-TIME, with a suffix until the backup verifies.
+// The names that `backup --into` gives: STORE-NUMBER-TIME, with a suffix if it has not verified.
 #pragma once
 
 #include <cstdint>

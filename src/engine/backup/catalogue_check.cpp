@@ -297,6 +297,9 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
       document["continues"].get_uint64_in_string().get(earlier) == simdjson::SUCCESS) {
     out.continues = earlier;
   }
+  if (!restart() || document["origin_seen_us"].get_uint64().get(out.seen_us) != simdjson::SUCCESS) {
+    out.seen_us = out.created_us;
+  }
   StoreHistory& history = out.history;
   history = {.backup = base::xxh3_64(base::as_bytes(std::string_view(*text))),
              .backup_us = static_cast<std::int64_t>(out.created_us),

@@ -47,6 +47,8 @@ struct Catalogue {
   StoreHistory history = {};  // that the store had then
   // The fingerprint of the backup that this one continues (continuation.hpp).
   std::optional<std::uint64_t> continues = {};
+  // No file that the store's own writer has put in its place since was created before this time.
+  std::uint64_t seen_us = 0;
 };
 
 // Reads the catalogue in `directory`; nullopt if there is none of schema varve.backup/1 that names

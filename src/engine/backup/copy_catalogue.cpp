@@ -159,8 +159,12 @@ std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
       .set("origin", origin)
       .set("access", access_json(request, access));
   // Without a history, the time of the backup shows which events are later.
-  if (const auto history = read_history(request.entries, files, origin);
+  if (auto history = read_history(request.entries, files, origin);
       history && (is_nightly(request) || !history->events.empty())) {
+    if (request.opened) {
+      history->birth = request.opened->birth;
+      json.set("origin_seen_us", request.opened->seen_us);
+    }
     add_history(*history, json);
   }
   if (const auto earlier = sharing.continuation ? sharing.continuation->result() : std::nullopt) {
@@ -239,11 +243,14 @@ Result<std::optional<CataloguedFile>> add_member(io::FileSystem& files, const Co
     if (sharing.continuation) {
       member.watch = sharing.continuation->watch(listed);
     }
+    member.earlier = sharing.earlier ? sharing.earlier->open_copy(listed) : nullptr;
     VARVE_ASSIGN(auto file, tree.copy(source, member, path));
+    member.earlier.reset();  // a store may have more files than a process can keep open
     if (!file) {
       return std::nullopt;
     }
     out = {*std::move(file)};
+    out.how = out.is_clone ? "clone" : "copy";
   }
   out.hole_bytes = member.hole_bytes;
   VARVE_ASSIGN(const auto copy, open_file_below(root, path, io::OpenMode::read));

@@ -77,6 +77,12 @@ struct CopyRequest {
   EntryRules entries = {};  // of the format; they say where repairs keep originals
   // If set, a backup of a series notes whether it continues the one before it.
   const Growth* growth = nullptr;
+  // Of a store whose own writer may replace its file during the copy: the file that is copied.
+  struct OpenedFile {
+    std::uint64_t birth = 0;    // see io::birth_of()
+    std::uint64_t seen_us = 0;  // see Catalogue::seen_us
+  };
+  std::optional<OpenedFile> opened = {};
 
   // Adds what a survey of `source_directory` found, foreign files first, before the other members.
   void add(TreeSurvey survey);

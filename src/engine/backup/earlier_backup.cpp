@@ -5,7 +5,6 @@
 
 #include <algorithm>
 
-#include "io/clone_file.hpp"
 #include "io/hard_link.hpp"
 #include "io/join.hpp"
 
@@ -127,6 +126,10 @@ Result<std::optional<EarlierBackup::Shared>> EarlierBackup::share(const CopyRequ
     return std::nullopt;
   }
   const ListedFile& listed = *found;
+  // The earlier backup has a stamp only if the file was final there too.
+  if (!is_final(request, member, listed.mark) || (listed.stamp.empty() && listed.mark.empty())) {
+    return std::nullopt;
+  }
   const auto earlier = open_file_below(*root_, place_of(listed), io::OpenMode::read);
   if (!earlier) {
     return std::nullopt;
@@ -140,32 +143,27 @@ Result<std::optional<EarlierBackup::Shared>> EarlierBackup::share(const CopyRequ
   const auto matches = [&](const io::File& file) {
     return sha256_of_prefix(file, listed.bytes).value_or("") == listed.sha256;
   };
-  const auto source_matches = [&] {
-    return sha256.empty() ? matches(source) : sha256 == listed.sha256;
-  };
-  const CopiedFile shared{to, listed.bytes, listed.sha256};
-  // The earlier backup has a stamp only if the file was final there too.
-  if (is_final(request, member, listed.mark) && (!listed.stamp.empty() || !listed.mark.empty())) {
-    const bool stamped = listed.stamp == backup_stamp(live, kept);
-    if ((!stamped && !source_matches()) || (!(stamped && trusts_stamps_) && !matches(**earlier))) {
-      return std::nullopt;
-    }
-    VARVE_ASSIGN(const bool linked, link(listed, root, to));
-    if (linked) {
-      return Shared{shared, "link", listed.copied_us};
-    }
+  const bool stamped = listed.stamp == backup_stamp(live, kept);
+  if (!stamped && !(sha256.empty() ? matches(source) : sha256 == listed.sha256)) {
+    return std::nullopt;
   }
-  const io::SplitPath place = io::split_path(to);
-  VARVE_ASSIGN(const auto folder, folder_below(root, to));
-  io::Directory& home = folder ? *folder : root;
-  VARVE_ASSIGN(auto clone, home.open_file(place.name, io::OpenMode::create_exclusive));
-  if (io::clone_file(**earlier, *clone) && source_matches() && matches(*clone)) {
-    VARVE_TRY(clone->sync());
-    return Shared{shared, "clone", listed.copied_us};
+  if (!(stamped && trusts_stamps_) && !matches(**earlier)) {
+    return std::nullopt;
   }
-  clone.reset();
-  VARVE_TRY(home.remove_file(place.name));
-  return std::nullopt;
+  VARVE_ASSIGN(const bool linked, link(listed, root, to));
+  if (!linked) {
+    return std::nullopt;
+  }
+  return Shared{{to, listed.bytes, listed.sha256}, "link", listed.copied_us};
+}
+
+std::shared_ptr<const io::File> EarlierBackup::open_copy(const std::string& path) const {
+  const auto found = files_.find(path);
+  if (found == files_.end()) {
+    return nullptr;
+  }
+  // One that cannot be opened only costs a full copy.
+  return open_file_below(*root_, place_of(found->second), io::OpenMode::read).value_or(nullptr);
 }
 
 }  // namespace varve::model

@@ -3,7 +3,7 @@
 //
 //   the file                              how it is shared   how it is known to be unchanged
 //   no writer changes it in place         hard link          its stamp, or else both SHA-256 sums
-//   any other, or it cannot be linked     clone              both SHA-256 sums
+//   any other, or it cannot be linked     patched clone      each block is compared
 //
 // A final file is also found under another name, by its SHA-256: a drop renames every segment.
 // With `--reuse-compacted`, the format may also ask for the copy of a file that has changed.
@@ -34,15 +34,18 @@ class EarlierBackup {
 
   struct Shared {
     CopiedFile file;
-    const char* how = "";  // "link", "clone" or "reuse"
+    const char* how = "";  // "link" or "reuse"
     std::uint64_t copied_us = 0;
     bool before_compaction = false;
   };
-  // Creates `to` below `root`, whose directory exists, from the earlier copy of `member`. Returns
+  // Links `to` below `root`, whose directory exists, to the earlier copy of `member`. Returns
   // nullopt, with nothing created, if the member has to be copied.
   Result<std::optional<Shared>> share(const CopyRequest& request, const CopyMember& member,
                                       const io::File& source, io::Directory& root,
                                       const std::string& to) const;
+
+  // The copy of the member `path`, unchecked, for CopyMember::earlier. Null if there is none.
+  std::shared_ptr<const io::File> open_copy(const std::string& path) const;
 
   // Lets open_recent() find the files that were first copied less than `max_age_ms` ago. It finds
   // none if the clock has gone back since this backup, which leaves their ages unknown.

@@ -9,6 +9,7 @@
 #include "engine/backup/continuation.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/succession.hpp"
+#include "io/access.hpp"
 #include "io/range_lock.hpp"
 #include "io/read_meter.hpp"
 #include "kladde/admin/kept_entries.hpp"
@@ -279,6 +280,36 @@ Result<bool> continues_document(const model::ChangedFile& file) {
   return found != model::Succession::lost;
 }
 
+// Opens the document, and notes in `copy` which file that is. A purge or a conversion builds its
+// file as .NAME.new while the old one is still the store. Without the time of that, the two would
+// later look like the files of two stores that have existed side by side.
+Result<std::shared_ptr<const io::File>> open_to_back_up(io::FileSystem& files,
+                                                        const std::string& path,
+                                                        const WriteRequest& request,
+                                                        model::CopyRequest& copy) {
+  constexpr std::uint64_t k_file_clock_tick_us = 10'000;  // a creation time may lag by this much
+  const io::SplitPath place = io::split_path(model::absolute_origin(files, path));
+  io::Environment& environment =
+      request.environment != nullptr ? *request.environment : io::system_environment();
+  VARVE_ASSIGN(const std::shared_ptr<const io::File> file,
+               files.open_file(path, io::OpenMode::read));
+  const auto folder = files.open_directory(place.parent);
+  if (!folder) {
+    return file;  // the catalogue then has no creation time at all
+  }
+  const auto now_us = static_cast<std::uint64_t>(environment.now_us());
+  VARVE_ASSIGN(const std::uint64_t next_birth, io::birth_of(**folder, '.' + place.name + ".new"));
+  VARVE_ASSIGN(const std::uint64_t birth, io::birth_of(**folder, place.name));
+  VARVE_ASSIGN(const io::FileIdentity opened, file->identity());
+  VARVE_ASSIGN(const io::FileIdentity named, (*folder)->identity_of(place.name));
+  if (!named.same_object(opened)) {
+    return changed_while_read(*file, 0);
+  }
+  const std::uint64_t seen_us = now_us - std::min(now_us, k_file_clock_tick_us);
+  copy.opened = {birth, next_birth != 0 ? std::min(next_birth, seen_us) : seen_us};
+  return file;
+}
+
 }  // namespace
 
 Result<model::Succession> compare_copies(const model::CopyPair& pair) {
@@ -316,10 +347,7 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
                                  const std::string& target, const WriteRequest& request) {
   io::read_meter().expect_passes(1);  // the file is loaded, then copied
   const io::SplitPath split = io::split_path(path);
-  VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
-  VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
   VARVE_ASSIGN(const StoreOptions options, store_options(request));
-  VARVE_TRY(refuse_span_revision(*file, options.dialect));
   static constexpr model::Growth k_by_flushing{continues_document};
   model::CopyRequest copy;
   copy.format = "kladde";
@@ -330,14 +358,17 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
   copy.single_file = true;
   copy.target = target;
   copy.mark = backup_mark;
-  model::CopyMember member;
-  member.path = split.name;
-  member.length = identity.size_bytes;
-  member.identity = identity;
-  copy.members.push_back(std::move(member));
+  std::shared_ptr<const io::File> file;  // once a writer has replaced it, no attempt is disturbed
   bool retried = false;
   return model::retry_while_changing([&]() -> Result<WriteReport> {
+    if (!file) {
+      VARVE_ASSIGN(file, open_to_back_up(files, path, request, copy));
+      VARVE_TRY(refuse_span_revision(*file, options.dialect));
+    }
+    VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
     model::CopyRequest attempt = copy;
+    attempt.members.push_back({split.name, identity.size_bytes, std::nullopt, identity});
+    attempt.members.front().read_from(file);
     const bool live = std::exchange(retried, true) || file->locked_elsewhere();
     // Reading into memory is the quickest way past a writer that knows no pins.
     if (live && identity.size_bytes <= std::min(k_held_bytes, request.max_memory_bytes) &&

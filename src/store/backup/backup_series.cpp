@@ -6,15 +6,20 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <functional>
+#include <ranges>
 
 #include "base/ensure.hpp"
+#include "base/reasons.hpp"
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/hashing_files.hpp"
 #include "engine/backup/intent.hpp"
+#include "engine/files/staging_directory.hpp"
 #include "engine/function_sink.hpp"
 #include "engine/replace/event_journal.hpp"
 #include "io/disk_reserve.hpp"
+#include "io/publish.hpp"
 #include "io/read_meter.hpp"
 #include "model/consequences.hpp"
 #include "model/lost_records.hpp"
@@ -24,6 +29,8 @@
 namespace varve::store {
 
 namespace {
+
+constexpr const char* k_unverified_reason = "backup-unverified";
 
 class SeriesBackup {
  public:
@@ -43,75 +50,179 @@ class SeriesBackup {
   }
 
   Result<WriteReport> run() {
+    constexpr int k_max_attempts = 10;  // a third is needed only after a tie in publish()
     VARVE_ENSURE(run_.series.keep_last != 0U && run_.series.keep_daily != 0U);
     const std::string& directory = run_.series.directory;
-    const bool dry_run = run_.request.dry_run;
     // A missing parent may be a disk that is not mounted.
     VARVE_TRY(run_.files.open_directory(io::split_path(directory).parent));
-    if (dry_run && !run_.files.identity_of(directory)) {
+    if (run_.request.dry_run && !run_.files.identity_of(directory)) {
       WriteRequest first = run_.request;
       first.options.erase(model::k_reuse_compacted_option);  // there is nothing to reuse yet
       return run_.format.backup(run_.files, run_.path, directory, first);
     }
     VARVE_ASSIGN(run_.home, run_.files.make_directories(directory));
-    VARVE_TRY(list());
-    if (!run_.earlier.empty()) {
-      run_.history = model::read_history(run_.format.descriptor().entries, run_.files,
-                                         run_.earlier.front().origin);
+    for (int attempt = 0; attempt < k_max_attempts; ++attempt) {
+      VARVE_TRY(list());
+      // Its run has seen the first rival's backup, so it has started after this one.
+      if (first_rival_ && !run_.earlier.empty() && is_rival(run_.earlier.front(), *first_rival_)) {
+        return report_of_later_run(run_.earlier.front());
+      }
+      VARVE_ASSIGN(auto report, run_.request.dry_run ? plan_backup() : add_backup());
+      if (report) {
+        return *std::move(report);
+      }
     }
-    const std::string name = fmt::format("{}-{:06}-{}", stem_, last_number_ + 1,
-                                         model::time_in_name(run_.environment.now_us()));
-    const std::string unverified = name + std::string(model::k_unverified_suffix);
-    VARVE_ASSIGN(WriteReport report, copy(unverified));
-    const std::string newest = dry_run ? run_.path : run_.place_of(name);
-    const std::string copied =
-        io::split_path(store_path(run_.files, run_.place_of(unverified))).name;
-    SparedParts parts(run_.format, run_.files, run_.open_options(),
-                      dry_run ? store_path(run_.files, newest) : io::join(newest, copied));
-    if (!dry_run) {
-      VARVE_TRY(verify(unverified, parts));
-      VARVE_TRY(run_.home->rename_no_replace(unverified, *run_.home, name));
-      VARVE_TRY(run_.home->sync());
-    }
-    model::remove_member(report.detail, "target");
-    report.detail.set("target", run_.place_of(name)).set("verified", !dry_run);
-    VARVE_TRY(prune(newest, parts, report));
-    return report;
+    return fail(ErrorCode::locked, reasons::k_changed,
+                "other runs keep adding backups of this store; run the backup again", directory);
   }
 
  private:
-  // The path may name the log's directory inside the store that is copied.
-  bool names_log() const {
-    return model::kind_of(run_.format.descriptor().entries, io::split_path(origin_).name) ==
-           model::EntryKind::log;
+  // Nullopt if another run has added a backup first.
+  using Attempt = Result<std::optional<WriteReport>>;
+
+  // Whether the backup was made from the store's path.
+  bool is_own(const SeriesEntry& entry) const {
+    // The path may name the log's directory inside the store that is copied.
+    const bool names_log = model::kind_of(run_.format.descriptor().entries,
+                                          io::split_path(origin_).name) == model::EntryKind::log;
+    return entry.stem == stem_ && entry.format == run_.format.name() &&
+           (entry.origin == origin_ ||
+            (names_log && entry.origin == io::split_path(origin_).parent));
   }
 
   Result<void> list() {
     VARVE_ASSIGN(auto entries, list_series(run_.files, run_.series.directory));
     std::erase_if(entries, [&](const SeriesEntry& entry) { return entry.stem != stem_; });
     last_number_ = entries.empty() ? 0 : entries.front().number;
+    name_ = fmt::format("{}-{:06}-{}", stem_, last_number_ + 1,
+                        model::time_in_name(run_.environment.now_us()));
+    run_.earlier.clear();
     for (SeriesEntry& entry : entries) {
-      if (entry.format != run_.format.name()) {
-        continue;
-      }
-      if (entry.origin == origin_ ||
-          (entry.origin == io::split_path(origin_).parent && names_log())) {
+      if (is_own(entry)) {
         run_.earlier.push_back(std::move(entry));
-      } else if (!run_.files.identity_of(entry.origin) ||
-                 model::absolute_origin(run_.files, entry.origin) == origin_) {
+      } else if (entry.format == run_.format.name() &&
+                 (!run_.files.identity_of(entry.origin) ||
+                  model::absolute_origin(run_.files, entry.origin) == origin_)) {
         former_origin_ = entry.origin;
       }
     }
+    run_.history =
+        model::read_history(run_.format.descriptor().entries, run_.files,
+                            run_.earlier.empty() ? origin_ : run_.earlier.front().origin);
     return {};
   }
 
-  Result<WriteReport> copy(const std::string& name) const {
+  // Whether another run has added this backup of the store after the number `last`. Another host's
+  // store at the same path has none of its records.
+  bool is_rival(const SeriesEntry& entry, std::uint64_t last) const {
+    const auto now_us = static_cast<std::uint64_t>(run_.environment.now_us());
+    return entry.number > last && is_own(entry) &&
+           !(run_.history && entry.seen.coexisted_with({run_.history->birth, now_us}));
+  }
+
+  // Whether there is a rival since list(). `published` is this run's own backup, if it has a name.
+  // Only a rival with the same number counts then, since later ones have seen it.
+  Result<bool> is_overtaken(const std::string& published = {}) {
+    VARVE_ASSIGN(const auto entries, list_series(run_.files, run_.series.directory, last_number_));
+    const auto rival = std::ranges::find_if(entries, [&](const SeriesEntry& entry) {
+      return is_rival(entry, last_number_) &&
+             (published.empty() || (entry.number == last_number_ + 1 && entry.name != published));
+    });
+    if (rival != entries.end() && !first_rival_) {
+      first_rival_ = rival->number;
+    }
+    return rival != entries.end();
+  }
+
+  Result<WriteReport> report_of_later_run(const SeriesEntry& entry) const {
+    const std::string place = run_.place_of(entry.name);
+    if (!entry.verified) {
+      return fail(ErrorCode::damaged, k_unverified_reason,
+                  "another run has made this backup meanwhile, and it does not verify", place);
+    }
+    WriteReport report;
+    report.detail.set("note", "another run has made this backup meanwhile")
+        .set("store", io::split_path(store_path(run_.files, place)).name)
+        .set("target", place)
+        .set("verified", true);
+    return report;
+  }
+
+  Attempt plan_backup() {
+    VARVE_ASSIGN(WriteReport report, copy(run_.place_of(name_)));
+    SparedParts parts(run_.format, run_.files, run_.open_options(),
+                      store_path(run_.files, run_.path));
+    VARVE_TRY(prune(run_.path, parts, report));
+    return report;
+  }
+
+  Attempt add_backup() {
+    const auto stuck = model::StagingDirectory::clear_abandoned_with(
+        run_.files, run_.series.directory, model::k_staged_backup);
+    // Two runs can start within one second, and must not clear each other's directory.
+    constexpr std::size_t k_run_id_bytes = 2;
+    const std::string run_name =
+        io::staging_name(run_.environment, stem_ + '-', "", k_run_id_bytes);
+    VARVE_ASSIGN(auto staging, model::StagingDirectory::create(run_.files, run_.environment,
+                                                               run_.place_of(run_name)));
+    VARVE_TRY(staging->directory().make_directory(model::k_staged_backup, 0700));
+    VARVE_ASSIGN(const auto folder, staging->directory().open_directory(model::k_staged_backup));
+    const std::string staged = io::join(io::join(staging->path(), model::k_staged_backup), name_);
+    auto report = copy(staged);
+    if (!report) {
+      // A rival may have pruned the backup from which this one was to take its files.
+      return is_overtaken() == true ? Attempt(std::nullopt) : std::unexpected(report.error());
+    }
+    SparedParts parts(
+        run_.format, run_.files, run_.open_options(),
+        io::join(run_.place_of(name_), io::split_path(store_path(run_.files, staged)).name));
+    Result<void> verified =
+        verify(staged, [&parts](const Finding& one) { parts.see_finding(one); });
+    const std::string name = verified ? name_ : name_ + std::string(model::k_unverified_suffix);
+    VARVE_ASSIGN(const bool is_published, publish(*folder, name));
+    if (!is_published) {
+      return std::nullopt;
+    }
+    staging.reset();
+    if (!verified) {
+      return give_up(std::move(verified).error(), staged, run_.place_of(name));
+    }
+    if (!stuck.empty()) {
+      report->detail.set("unfinished_copies", Json::Array(stuck.begin(), stuck.end()));
+    }
+    parts.end_verification();
+    VARVE_TRY(prune(run_.place_of(name), parts, *report));
+    return *std::move(report);
+  }
+
+  // Moves the new backup out of `folder`. False, with the backup still there, if it has a rival.
+  Result<bool> publish(io::Directory& folder, const std::string& name) {
+    VARVE_ASSIGN(const bool is_late, is_overtaken());
+    if (is_late) {
+      return false;
+    }
+    if (const auto moved = folder.rename_no_replace(name_, *run_.home, name); !moved) {
+      return moved.error().system_errno == EEXIST && is_overtaken() == true
+                 ? Result<bool>(false)
+                 : std::unexpected(moved.error());
+    }
+    // Two runs may have passed the first check together, and at least one of them sees that here.
+    VARVE_ASSIGN(const bool is_tied, is_overtaken(name));
+    if (is_tied) {
+      VARVE_TRY(run_.home->rename(name, folder, name_));
+    }
+    VARVE_TRY(run_.home->sync());
+    VARVE_TRY(folder.sync());  // or a crash could leave it under its staging name too
+    return !is_tied;
+  }
+
+  Result<WriteReport> copy(const std::string& target) const {
     WriteRequest copying = run_.request;
     if (!run_.earlier.empty()) {
       copying.options[model::k_since_option] = run_.place_of(run_.earlier.front().name);
     }
     io::read_meter().expect_passes(1);  // the verification of the copy
-    auto report = run_.format.backup(run_.files, run_.path, run_.place_of(name), copying);
+    auto report = run_.format.backup(run_.files, run_.path, target, copying);
     if (!report && io::is_out_of_space(report.error()) && run_.series.keep_last) {
       report.error().message += "; no backup is removed before a new one verifies";
       if (const std::vector<std::string> spare = spare_backups(run_); !spare.empty()) {
@@ -121,8 +232,9 @@ class SeriesBackup {
     return report;
   }
 
-  Result<void> verify(const std::string& name, SparedParts& parts) const {
-    const std::string place = run_.place_of(name);
+  // Fails with the reason k_unverified_reason if the backup at `place` is not a good one.
+  Result<void> verify(const std::string& place,
+                      const std::function<void(const Finding&)>& see) const {
     // A queue's jobs, a document's value and the places of a log's consumers take a further pass.
     const bool is_read_again = !run_.format.descriptor().repair.lists_gaps;
     model::HashingFiles hashing(run_.files.anchored(),
@@ -132,19 +244,29 @@ class SeriesBackup {
     VerifyRequest whole;
     whole.threads = run_.request.threads;
     FindingList findings;
-    model::FindingTap tap(&findings, [&parts](const Finding& one) { parts.see_finding(one); });
+    model::FindingTap tap(&findings, see);
     VARVE_ASSIGN(const VerifyReport report, view->verify(whole, tap));
     if (is_good_backup(report.verdict, findings)) {
-      parts.end_verification();
       return {};
     }
-    VARVE_TRY(run_.home->sync());  // or a crash could leave it under its staging name too
     return fail(report.verdict == Verdict::unknown ? ErrorCode::unsupported : ErrorCode::damaged,
-                "backup-unverified", give_up(place), place);
+                k_unverified_reason, {}, place);
   }
 
-  // Returns the message for a backup that does not verify.
-  std::string give_up(const std::string& place) const {
+  // `error` is that of the verification of `staged`, which has since moved to `place`.
+  std::unexpected<Error> give_up(Error error, const std::string& staged,
+                                 const std::string& place) const {
+    if (error.path.starts_with(staged)) {
+      error.path.replace(0, staged.size(), place);
+    }
+    if (error.reason == k_unverified_reason) {
+      error.message = thin_after(place);
+    }
+    return std::unexpected(std::move(error));
+  }
+
+  // Returns the message for the new backup at `place`, which does not verify.
+  std::string thin_after(const std::string& place) const {
     const bool thins = run_.series.keep_daily.has_value();
     std::string message = fmt::format(
         "the new backup does not verify, so no {} one was removed; run `varve verify` on it and "
@@ -188,7 +310,36 @@ class SeriesBackup {
     return warnings;
   }
 
-  Result<void> prune(const std::string& newest, SparedParts& parts, WriteReport& report) const {
+  // An earlier release named its copy before it verified it, so a killed run has left one that
+  // looks like a sign of damage. So does a run whose verification has met an error of the system.
+  // Only the first after a verified backup is such a sign, which keeps this to one verification.
+  void name_intact_backups() {
+    bool is_sign = true;
+    for (SeriesEntry& entry : run_.earlier | std::views::reverse) {
+      if (!entry.verified && is_sign) {
+        bool was_written_to = false;
+        const auto see = [&](const Finding& one) {
+          was_written_to = was_written_to || one.code == "catalogue-outdated";
+        };
+        const std::string name =
+            entry.name.substr(0, entry.name.size() - model::k_unverified_suffix.size());
+        // After any failure it stays unverified, which is the safe outcome.
+        entry.verified =
+            verify(run_.place_of(entry.name), see) && !was_written_to &&
+            (run_.request.dry_run || run_.home->rename_no_replace(entry.name, *run_.home, name));
+        if (entry.verified && !run_.request.dry_run) {
+          entry.name = name;
+        }
+      }
+      is_sign = entry.verified && !entry.held;  // a hold stays anyway
+    }
+  }
+
+  // Also completes the report.
+  Result<void> prune(const std::string& newest, SparedParts& parts, WriteReport& report) {
+    model::remove_member(report.detail, "target");
+    report.detail.set("target", run_.place_of(name_)).set("verified", !run_.request.dry_run);
+    name_intact_backups();
     std::vector<std::string> warnings = lost_consumers();
     VARVE_ASSIGN(const Pruned pruned, prune_series(run_, newest, parts));
     warnings.insert(warnings.end(), pruned.warnings.begin(), pruned.warnings.end());
@@ -209,18 +360,22 @@ class SeriesBackup {
   std::string origin_;
   std::string stem_;
   std::uint64_t last_number_ = 0;
+  std::string name_;  // of the new backup, if it verifies
+  std::optional<std::uint64_t>
+      first_rival_;            // the number of the first backup that overtook this run
   std::string former_origin_;  // of backups of this name whose store is no longer there
 };
 
 }  // namespace
 
-Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::string& directory) {
+Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::string& directory,
+                                             std::optional<std::uint64_t> after_number) {
   VARVE_ASSIGN(const auto home, files.open_directory(directory));
   VARVE_ASSIGN(const auto entries, home->list());
   std::vector<SeriesEntry> out;
   for (const io::DirectoryEntry& found : entries) {
     const auto name = model::parse_backup_name(found.name);
-    if (!name || found.identity.type != io::FileType::directory) {
+    if (!name || name->number <= after_number || found.identity.type != io::FileType::directory) {
       continue;
     }
     SeriesEntry entry{found.name, name->verified, false, name->stem, name->number};
@@ -228,7 +383,8 @@ Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::s
     if (const auto catalogue = model::read_catalogue(files, place); catalogue && catalogue->valid) {
       entry.format = catalogue->format;
       entry.origin = catalogue->origin;
-      entry.seen = {catalogue->history.birth, catalogue->created_us};
+      entry.seen = {catalogue->history.birth, catalogue->seen_us};
+      entry.created_us = catalogue->created_us;
     }
     const auto hold = files.identity_of(io::join(place, k_hold_name));
     entry.held = hold || hold.error().system_errno != ENOENT;

@@ -3,13 +3,18 @@
 //
 // 1. Find this store's backups there: STORE-NUMBER-TIME, made from the same path. The number orders
 //    them, whatever the clock did.
-// 2. Make the next as NAME.unverified, sharing the files of the last that are still intact.
-// 3. Verify it, and rename it to NAME. If it is damaged, thin the unverified ones, and stop.
+// 2. Make the next in a staging directory, sharing what is still intact of the last.
+// 3. Verify it there, and only then give it its name, so that no reader meets an unfinished run. If
+//    it is damaged, name it NAME.unverified, thin the unverified ones, and stop.
 // 4. Compare the earlier ones with their successors, by their catalogues (continuation.hpp) or else
 //    their records (compare_copies.hpp). Make a plan (prune_plan.hpp), and put a note into each
 //    that may be the last copy of a lost record.
 // 5. Remove those that the plan allows. Each first moves into a staging directory, so that no crash
 //    leaves half a backup under its name.
+//
+// Runs may overlap, and take no lock, so one that hangs delays no other. Nothing shows which of two
+// overlapping copies is the later one. A run therefore starts again at step 1 if another has added
+// a backup meanwhile. If a third follows that one, it has all that this run was asked to copy.
 #pragma once
 
 #include <optional>
@@ -36,10 +41,13 @@ struct SeriesEntry {
   std::string origin = {};
   SeenFiles seen = {};
   bool is_accepted = false;
+  std::uint64_t created_us = 0;
 };
 
-// The backups of all stores in `directory`, with the highest number first.
-Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::string& directory);
+// The backups of all stores in `directory`, with the highest number first. With `after_number`,
+// only those with a higher one.
+Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::string& directory,
+                                             std::optional<std::uint64_t> after_number = {});
 
 // Whether `older` is kept for a loss that nobody had accepted or made good when the backup at
 // `later`, in the same directory, was made.

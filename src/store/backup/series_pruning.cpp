@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <ranges>
 #include <set>
 #include <utility>
@@ -17,6 +18,7 @@
 #include "io/small_file.hpp"
 #include "model/cursor.hpp"
 #include "model/extra_columns.hpp"
+#include "model/repair_advice.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/compare_copies.hpp"
 
@@ -45,7 +47,7 @@ class SeriesPruning {
       : run_(run), newest_(std::move(newest)), surveyed_(run.earlier.size()) {
     for (const SeriesEntry& entry : run.earlier) {
       facts_.push_back(
-          {.verified = entry.verified, .held = entry.held, .day = utc_day_of(entry.seen.seen_us)});
+          {.verified = entry.verified, .held = entry.held, .day = utc_day_of(entry.created_us)});
     }
   }
 
@@ -53,6 +55,11 @@ class SeriesPruning {
     mark_daily(facts_, run_.series.keep_daily.value_or(0), today());
     const std::vector<BackupFate> plan = survey(run_.series.keep_last, parts);
     Pruned out;
+    // A later run is pruning, and half a backup may have passed for a loss in the survey.
+    if (std::ranges::any_of(run_.earlier,
+                            [this](const SeriesEntry& one) { return is_gone(one.name); })) {
+      return out;
+    }
     bool may_remove = true;
     // Every hold is durable before a backup goes that was the evidence for it.
     for (std::size_t i = 0; i < plan.size(); ++i) {
@@ -75,7 +82,8 @@ class SeriesPruning {
       if (plan[i] == BackupFate::remove && may_remove) {
         const std::string& name = run_.earlier[i].name;
         // The new backup may have filled the disk.
-        if (auto removed = run_.request.dry_run ? Result<void>() : remove(name); !removed) {
+        if (auto removed = run_.request.dry_run ? Result<void>() : remove(name);
+            !removed && !is_gone(name)) {
           removed.error().message.insert(
               0, "the new backup is complete, but " + name + " could not be removed: ");
           return std::unexpected(std::move(removed).error());
@@ -130,6 +138,11 @@ class SeriesPruning {
   std::string place_of(const std::string& name) const { return run_.place_of(name); }
   std::string copy_in(const std::string& name) const {
     return store_path(run_.files, place_of(name));
+  }
+
+  bool is_gone(const std::string& name) const {
+    const auto found = run_.home->identity_of(name);
+    return !found && found.error().system_errno == ENOENT;
   }
 
   // By the new catalogue, since a copy can span midnight.
@@ -446,7 +459,7 @@ class SeriesPruning {
   }
 
   // Empty if nothing needs saying.
-  static std::string why_kept(BackupFate fate, const BackupFacts& facts, const std::string& error) {
+  std::string why_kept(BackupFate fate, const BackupFacts& facts, const std::string& error) const {
     // A damaged backup may number its records wrongly, so it proves no loss.
     switch (fate == BackupFate::last_copy && !facts.verified ? BackupFate::before_replacement
                                                              : fate) {
@@ -461,9 +474,10 @@ class SeriesPruning {
       case BackupFate::last_intact:
         return "it has the last intact " + facts.intact_part +
                (facts.part_is_missing
-                    ? ", which the store has lost; `varve repair --backups` puts that back, or "
-                      "delete this backup"
-                    : "; see `varve verify`");
+                    ? ", which the store has lost; `" + model::repair_command(run_.path) +
+                          " --backups " + base::shell_word(run_.series.directory) +
+                          "` puts that back, or delete this backup"
+                    : "; see `varve verify " + base::shell_word(run_.path) + '`');
       case BackupFate::last_copy:
         return "it has records that the store has lost since; rename it to keep it for good, or "
                "delete it";

@@ -41,7 +41,7 @@ StoreBackup describe_copy(io::FileSystem& files, const std::string& origin,
     if (tenant.empty()) {
       backup.origin = catalogue->origin;
     }
-    backup.seen = {then.birth, backup.created_us};
+    backup.seen = {then.birth, catalogue->seen_us};
     model::StoreHistory now = history;
     if (!backup.is_of_this_path) {  // a store that was copied to its path has other files anyway
       then.birth = now.birth = 0;

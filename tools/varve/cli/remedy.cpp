@@ -152,6 +152,12 @@ std::string next_step(const Session& session, const Error& error, const std::str
       (error.path.empty() || error.path.starts_with(store))) {
     return advice_for(session, store);
   }
+  if (error.code == ErrorCode::locked && verb.name == "repair" &&
+      error.reason != reasons::k_changed &&
+      store::use_of_store(session.context().files, store) == store::StoreUse::feed_archive) {
+    return "restart the feed, which then repairs its archive by itself; to repair the archive from "
+           "backups, stop the feed first";
+  }
   if (error.code == ErrorCode::locked && error.reason == k_lock_is_held &&
       verb.group == Group::write) {
     return error.path.ends_with(k_consumer_place_suffix)
@@ -160,10 +166,7 @@ std::string next_step(const Session& session, const Error& error, const std::str
   }
   if (error.code == ErrorCode::locked && verb.name == "repair" &&
       error.reason != reasons::k_changed) {
-    return store::use_of_store(session.context().files, store) == store::StoreUse::feed_archive
-               ? "its feed is running, so restart the feed, which then repairs the archive by "
-                 "itself; to repair it from backups, stop the feed first"
-               : "stop the store's server or writer first, and any application that has it open";
+    return "stop the store's server or writer first, and any application that has it open";
   }
   if (io::is_out_of_space(error) && !io::names_space_to_free(error) &&
       lists_word("backup compact convert salvage repair", verb.name)) {

@@ -11,11 +11,13 @@
 #include <utility>
 #include <vector>
 
+#include "base/reasons.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
 #include "engine/replace/store_history.hpp"
 #include "io/join.hpp"
 #include "model/missing_product.hpp"
+#include "model/repair_advice.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/backup_series.hpp"
 #include "store/backup/spared_parts.hpp"
@@ -113,12 +115,21 @@ Result<void> require_intact_backup(Session& session, const std::string& place) {
   return {};
 }
 
-BackupProblem unexplained_loss(const std::string& name, const std::string& reason) {
+// `backup` is kept for this reason, and `repair` is the command that brings back what it has.
+BackupProblem unexplained_loss(const store::SeriesEntry& backup, const std::string& reason,
+                               const std::string& repair) {
   return {"unexplained_loss",
           fmt::format("{} is kept, because it {}; to accept that, rename or delete it; otherwise "
-                      "run `varve repair` on the store with --backups, follow its advice, and take "
-                      "the next backup",
-                      name, reason)};
+                      "run `{}`, follow its advice, and take the next backup",
+                      backup.name, reason, repair)};
+}
+
+// For the store of which `place` is a backup. An old or unreadable catalogue does not name it.
+std::string repair_command_for(io::FileSystem& files, const std::string& place) {
+  const auto catalogue = model::read_catalogue(files, place);
+  return model::repair_command(catalogue && !catalogue->origin.empty() ? catalogue->origin
+                                                                       : "STORE") +
+         " --backups " + shell_word(io::split_path(place).parent);
 }
 
 // What pruning keeps an older backup for, although the newest verifies.
@@ -135,7 +146,8 @@ std::vector<BackupProblem> lost_parts(io::FileSystem& files, const Target& targe
     }
     const auto changes = changes_between_backups(files, backup, place);
     if (!changes || changes->cause != model::Changes::Cause::accepted) {
-      problems.push_back(unexplained_loss(older.name, "has the last intact " + facts.intact_part));
+      problems.push_back(unexplained_loss(older, "has the last intact " + facts.intact_part,
+                                          repair_command_for(files, place)));
     }
   }
   return problems;
@@ -148,9 +160,10 @@ std::vector<BackupProblem> problems_of(Session& session, const std::string& plac
   if (const Result<void> intact = require_intact_backup(session, place); !intact || !age_s) {
     problems.push_back(
         {"unverified",
-         fmt::format("it does not verify ({}); take a new one, after `varve repair` if the store "
-                     "itself is damaged",
-                     intact ? "its catalogue cannot be read" : intact.error().text())});
+         fmt::format(
+             "it does not verify ({}); take a new one, after `{}` if the store itself is damaged",
+             intact ? "its catalogue cannot be read" : intact.error().text(),
+             repair_command_for(session.context().files, place))});
   }
   // A time in the future would hide that the backups have stopped.
   if (age_s && std::abs(*age_s) > max_age_s) {
@@ -161,7 +174,8 @@ std::vector<BackupProblem> problems_of(Session& session, const std::string& plac
   }
   for (const store::SeriesEntry& older : series.older) {
     if (store::has_unaccepted_loss(session.context().files, older, place)) {
-      problems.push_back(unexplained_loss(older.name, "may have records that the store has lost"));
+      problems.push_back(unexplained_loss(older, "may have records that the store has lost",
+                                          repair_command_for(session.context().files, place)));
     }
   }
   if (const auto target = locate_target(session, place); target && problems.empty()) {
@@ -170,14 +184,25 @@ std::vector<BackupProblem> problems_of(Session& session, const std::string& plac
   return problems;
 }
 
-}  // namespace
+// The outcome of one check of all stores.
+struct BackupsChecked {
+  Json stores = Json::array();
+  std::string text = {};
+  std::vector<std::string> unchecked = {};  // why a backup could not be checked
+  bool is_healthy = true;
+  // A backup that has failed was pruned meanwhile, so a newer one has taken its place.
+  bool is_outdated = false;
+};
 
-Result<int> verify_backups(Session& session, const std::string& directory) {
+Result<BackupsChecked> check_backups(Session& session, const std::string& directory,
+                                     double max_age_s) {
   io::FileSystem& files = session.context().files;
-  VARVE_ASSIGN(const auto max_age, parse_period("max-age", session.arguments().value("max-age")));
   const bool is_one_backup = store::store_in_backup(files, directory).has_value();
   std::vector<MonitoredSeries> all(1);
   if (!is_one_backup) {
+    VARVE_ASSIGN(all, group_backups(files, directory));
+  }
+  if (all.empty()) {  // the only backup may have been replaced while it was listed
     VARVE_ASSIGN(all, group_backups(files, directory));
   }
   if (all.empty()) {
@@ -186,10 +211,7 @@ Result<int> verify_backups(Session& session, const std::string& directory) {
                 "of `varve backup --into`");
   }
   const auto now_us = static_cast<double>(session.context().environment.now_us());
-  Json stores = Json::array();
-  std::string text;
-  bool is_healthy = true;
-  bool has_unchecked = false;
+  BackupsChecked out;
   for (const MonitoredSeries& series : all) {
     const std::string place = is_one_backup ? directory : io::join(directory, series.newest.name);
     const auto catalogue = model::read_catalogue(files, place);
@@ -197,8 +219,7 @@ Result<int> verify_backups(Session& session, const std::string& directory) {
     const Format* const format =
         catalogue ? store::find_format(session.context().formats, catalogue->format) : nullptr;
     if (format != nullptr && !model::is_built(*format)) {
-      session.message(model::require_built(*format, place).error().text());
-      has_unchecked = true;
+      out.unchecked.push_back(model::require_built(*format, place).error().text());
       continue;
     }
     std::optional<double> age_s;
@@ -206,38 +227,63 @@ Result<int> verify_backups(Session& session, const std::string& directory) {
       age_s = (now_us - static_cast<double>(catalogue->created_us)) / 1e6;
     }
     const std::vector<BackupProblem> problems =
-        problems_of(session, place, series, age_s, std::chrono::duration<double>(max_age).count());
-    is_healthy = is_healthy && problems.empty();
+        problems_of(session, place, series, age_s, max_age_s);
+    if (!problems.empty()) {
+      const auto there = files.identity_of(place);
+      out.is_outdated = out.is_outdated || (!there && there.error().system_errno == ENOENT);
+      out.is_healthy = false;
+    }
     if (!problems.empty() || !session.has("quiet")) {
-      text +=
+      out.text +=
           fmt::format("{}: {}{}\n", terminal::printable(place), problems.empty() ? "ok" : "failed",
                       age_s >= 0.0 ? ", " + terminal::human_seconds(*age_s) + " old" : "");
     }
     Json listed = Json::array();
     for (const BackupProblem& problem : problems) {
       listed.push(Json::object().set("code", problem.code).set("message", problem.message));
-      text += "  " +
-              terminal::wrap_words(terminal::printable(problem.message), session.width(), 2) + '\n';
+      out.text += "  " +
+                  terminal::wrap_words(terminal::printable(problem.message), session.width(), 2) +
+                  '\n';
     }
-    stores.push(Json::object()
-                    .set("origin", catalogue ? catalogue->origin : std::string())
-                    .set("newest", place)
-                    .set("age_s", age_s ? Json(*age_s) : Json())
-                    .set("problems", std::move(listed)));
+    out.stores.push(Json::object()
+                        .set("origin", catalogue ? catalogue->origin : std::string())
+                        .set("newest", place)
+                        .set("age_s", age_s ? Json(*age_s) : Json())
+                        .set("problems", std::move(listed)));
+  }
+  return out;
+}
+
+}  // namespace
+
+Result<int> verify_backups(Session& session, const std::string& directory) {
+  constexpr int k_max_checks = 100;  // each further one needs another backup run within the last
+  VARVE_ASSIGN(const auto max_age, parse_period("max-age", session.arguments().value("max-age")));
+  BackupsChecked found{.is_outdated = true};
+  for (int checks = 0; found.is_outdated; ++checks) {
+    if (checks == k_max_checks) {
+      return fail(ErrorCode::locked, reasons::k_changed,
+                  "each backup is removed before it can be checked; raise --keep-last");
+    }
+    VARVE_ASSIGN(found,
+                 check_backups(session, directory, std::chrono::duration<double>(max_age).count()));
+  }
+  for (const std::string& reason : found.unchecked) {
+    session.message(reason);
   }
   if (!session.json()) {
-    session.out().print(text);
-  } else if (!is_healthy || !session.has("quiet")) {
+    session.out().print(found.text);
+  } else if (!found.is_healthy || !session.has("quiet")) {
     session.print_json(Json::object()
                            .set("schema", "varve.verify-backups/1")
                            .set("path", directory)
-                           .set("ok", is_healthy && !has_unchecked)
-                           .set("stores", std::move(stores)));
+                           .set("ok", found.is_healthy && found.unchecked.empty())
+                           .set("stores", std::move(found.stores)));
   }
-  if (!is_healthy) {
+  if (!found.is_healthy) {
     return exit_code(Verdict::damaged);
   }
-  return has_unchecked ? exit_code(Verdict::unknown) : k_done;
+  return found.unchecked.empty() ? k_done : exit_code(Verdict::unknown);
 }
 
 }  // namespace varve::cli

@@ -39,8 +39,8 @@ class Offsite(unittest.TestCase):
             "RESTIC_PASSWORD_FILE": f"{self.work}/password",
             "AWS_ACCESS_KEY_ID": "writer", "AWS_SECRET_ACCESS_KEY": "secret-key"}
 
-    def follow(self, heading, home, name, user=None):
-        for command in commands(GUIDE, heading):
+    def follow(self, heading, home, name, user=None, skip=0):
+        for command in commands(GUIDE, heading)[skip:]:
             if command.startswith("export "):
                 continue
             stated = re.search(r"# exit (\d+)$", command)
@@ -63,6 +63,22 @@ class Offsite(unittest.TestCase):
         recovered = self.work / "new/recovered"
         self.assertEqual({path.stat().st_uid for path in recovered.rglob("*")}, {user})
         return recovered, store.model
+
+    def test_a_job_that_runs_before_the_restore_hides_no_backup(self):
+        store = aged_stores.copy("log", self.work / "old")
+        self.follow("Send the backups to a bucket", store.home, store.path.name)
+        shutil.rmtree(store.home)
+        store.home.mkdir()
+        subprocess.run([VARVE, "init", "--as", "log", store.path], check=True, capture_output=True)
+        self.follow("Send the backups to a bucket", store.home, store.path.name, skip=4)
+        home = self.work / "new"
+        subprocess.run(["restic", "restore", "latest", "--target", "fetched"], cwd=home, check=True,
+                       env=self.environment | {"HOME": str(home)}, capture_output=True)
+        plan = subprocess.run([VARVE, "repair", "recovered", "--restore", "fetched/outgoing"],
+                              cwd=home, capture_output=True, text=True, check=False).stdout
+        subprocess.run([VARVE, *plan.split("`")[1].split()[1:]], cwd=home, capture_output=True,
+                       check=False)
+        contents.check(home / "recovered", store.model)
 
     def test_an_outbox_returns_with_its_consumers(self):
         contents.check(*self.lose_the_machine("log"))

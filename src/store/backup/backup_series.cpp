@@ -115,9 +115,14 @@ class SeriesBackup {
   // Whether another run has added this backup of the store after the number `last`. Another host's
   // store at the same path has none of its records.
   bool is_rival(const SeriesEntry& entry, std::uint64_t last) const {
+    if (entry.number <= last || !is_own(entry)) {
+      return false;
+    }
+    // A purge may have replaced the file that this run has copied, so only the present one counts.
     const auto now_us = static_cast<std::uint64_t>(run_.environment.now_us());
-    return entry.number > last && is_own(entry) &&
-           !(run_.history && entry.seen.coexisted_with({run_.history->birth, now_us}));
+    const auto now =
+        model::read_history(run_.format.descriptor().entries, run_.files, entry.origin);
+    return !now || !entry.seen.coexisted_with({now->birth, now_us});
   }
 
   // Whether there is a rival since list(). `published` is this run's own backup, if it has a name.

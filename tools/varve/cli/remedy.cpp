@@ -224,7 +224,10 @@ std::string error_with_remedy(const Session& session, const Error& error,
   if (!next.empty() && !text.contains(model::repair_advice(store))) {
     text += "; " + next;
   }
-  return store::with_repair_path(std::move(text), session.context().files, store);
+  io::FileSystem& files = session.context().files;
+  const bool is_elsewhere =
+      !named.path.starts_with(store) && files.identity_of(named.path);  // as in `diff`
+  return is_elsewhere ? text : store::with_repair_path(std::move(text), files, store);
 }
 
 std::string advice_on_damage(const Session& session, const std::string& store) {

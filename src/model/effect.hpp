@@ -73,14 +73,11 @@ inline constexpr EffectRule k_effects[] = {
      .harm = Harm::delayed,
      .next = "repair the data directory again, for its other tenants"},
     {.code = "jobs_held", .harm = Harm::delayed, .next = "review `varve job list STORE --held`"},
-    // Its harm is counted in the holds of those jobs.
+    // Its harm is counted in the holds of those jobs, or in the next row.
     {.code = "terms_lost",
-     .loss = "any lock or expiry of the held jobs",
+     .loss = "the locks and expiries of some jobs, if they had any",
      .next = "replace the jobs that have lost a lock or an expiry"},
-    {.code = "terms_from_backup",
-     .harm = Harm::changed,
-     .loss = "any lock or expiry that is newer than the backup",
-     .next = "replace the jobs that have lost a lock or an expiry"},
+    {"terms_from_backup", Harm::changed},
     {.code = "policy_changes",
      .harm = Harm::changed,
      .loss = "any change to its settings since the backup",

@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "engine/backup/backup_name.hpp"
-#include "store/backup/backup_directory.hpp"
+#include "tay/queue/terms_file.hpp"
 #include "tests/backup/written_store.hpp"
 #include "tests/support.hpp"
 
@@ -125,6 +125,29 @@ TEST_P(OverlappingRuns, AnUnverifiedBackupThatVerifiesGetsItsName) {
   store.back_up();
   EXPECT_TRUE(store.exists(made[1]) && store.exists(made[2]));
   expect_quiet_series(store);
+}
+
+TEST(TermsAndBackup, LockedJobsAtAnyMomentOfARunAreNoLoss) {
+  bool has_intruded = true;
+  for (std::uint64_t call = 0; has_intruded && !HasFailure(); ++call) {
+    SCOPED_TRACE(call);
+    WrittenStore store("tay");
+    store.series = {"/b", 1};
+    const auto root = done(store.disk.open_directory(store.k_path));
+    tay::TermsFile terms(*root);
+    std::uint64_t inserted_at = 0;
+    // The second entry says that the first is durable.
+    const auto add_locks = [&] {
+      for (int entry = 0; entry < 2; ++entry) {
+        done(terms.put(tay::Id{std::byte{1}}, ++inserted_at, {.lock = "account"}));
+        done(terms.sync());
+      }
+    };
+    add_locks();
+    store.back_up();
+    has_intruded = back_up_with_intruder(store, call, add_locks);
+    EXPECT_THAT(store.warning, IsEmpty());
+  }
 }
 
 TEST(PurgeAndBackup, APurgeAtAnyMomentOfARunIsNoLoss) {

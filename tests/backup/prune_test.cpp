@@ -244,9 +244,9 @@ TEST_P(Pruning, AFailedCheckKeepsTheBackupForThatNight) {
     trial.append(1);
     const std::string good = trial.night(2);
     trial.restore(old);
-    // Only the reads of the comparison fail, which follow the new backup's publication.
+    // Only the reads of the verification and the comparison fail, which follow the copy.
     trial.files.set_hook([&, renames = 0](const io::Call& made) mutable {
-      if (made.kind == io::CallKind::rename && made.path.contains("unverified") && ++renames == 1) {
+      if (made.kind == io::CallKind::rename && ++renames == 1) {
         trial.files.set_fault(io::Fault{call * stride, io::FaultKind::io_error, false,
                                         io::mask_of(io::CallKind::read)});
       }
@@ -403,6 +403,7 @@ TEST(PruningOfADocument, ThatOfAnotherHostIsNoPurgeOfThisOne) {
     ASSERT_TRUE(theirs.root().push_back("name") && theirs.flush());
   }
   ASSERT_TRUE(theirs.purge() && theirs.close());
+  std::this_thread::sleep_for(std::chrono::milliseconds(30));  // more than a tick of their clock
   for (const char* const host : {"ours", "theirs"}) {
     fs::rename(at(host), at("names"));
     ASSERT_TRUE(store::backup_into(*store::find_format(formats(), "kladde"), files, at("names"),

@@ -72,7 +72,7 @@ class BusyBackups(RepairTest):
     def assert_damage_is_reported(self, store):
         for file in [store] if store.is_file() else filter(lambda f: f.is_file(), store.rglob("*")):
             with file.open("r+b") as opened:
-                start = opened.read(1 << 20)
+                start = opened.read(1 << 24)
                 opened.seek(0)
                 opened.write(start.replace(b"record-", b"damage-").replace(b"\xb5\x2f\xfd", b"bad"))
         self.varve("backup", store, *KEEP, expect=2)

@@ -32,12 +32,15 @@ class LostTerms(QueueTest):
     def lose_terms(self):
         remove(*self.work.glob("jobs/.varve-terms*"))
 
-    def assert_reported_and_repaired(self, wanted):
+    def assert_reported_and_repaired(self, wanted, doubtful=()):
         for _ in range(4):  # more than are kept
             self.assertIn("locks and expiries", self.varve("backup", "jobs", *KEEP).stderr)
         self.assertIn("locks and expiries", " ".join(self.varve(*MONITOR, expect=2).stdout.split()))
+        plan = self.plan("jobs", "--backups", "backups")["consequences"]
+        self.assertEqual([item["job_id"] for one in plan for item in one.get("items", [])],
+                         list(doubtful))
         said = self.consent(self.repair("jobs", "--backups", "backups", expect=2))
-        self.assertIn("Lost: any lock or expiry that is newer than the backup.", said[-1])
+        self.assertEqual("Lost: the locks and expiries" in said[-1], bool(doubtful))
         self.assertEqual(self.locks(), wanted)
         self.assert_left_alone("jobs", "--backups", "backups")
         self.assert_quiet()
@@ -52,10 +55,11 @@ class LostTerms(QueueTest):
     def test_new_files_neither_hide_the_loss_nor_lose_their_own(self):
         self.add_job("--lock", "a")
         self.assert_quiet()
+        newer = self.add_job("--lock", "c")
         self.lose_terms()
         for _ in range(3):
             self.add_job("--lock", "b")
-        self.assert_reported_and_repaired(["a", "b", "b", "b"])
+        self.assert_reported_and_repaired(["", "a", "b", "b", "b"], [newer])
 
     def test_those_of_ended_jobs_are_no_loss(self):
         job = self.add_job("--lock", "a")

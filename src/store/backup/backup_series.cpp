@@ -175,6 +175,9 @@ class SeriesBackup {
     const std::string staged = io::join(io::join(staging->path(), model::k_staged_backup), name_);
     auto report = copy(staged);
     if (!report) {
+      if (report.error().path.starts_with(staging->path())) {  // which is about to be removed
+        report.error().path = run_.series.directory;
+      }
       // A rival may have pruned the backup from which this one was to take its files.
       return is_overtaken() == true ? Attempt(std::nullopt) : std::unexpected(report.error());
     }

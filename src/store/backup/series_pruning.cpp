@@ -465,7 +465,8 @@ class SeriesPruning {
                                                              : fate) {
       case BackupFate::in_use:
         if (facts.use == BackupFacts::Use::of_another_store) {
-          return "it is of another store; rename it to keep it for good, or delete it";
+          return "it is of another store, whose only copy it may be; rename it to keep it for "
+                 "good, or delete it";
         }
         return facts.use == BackupFacts::Use::has_other_files ? "files were added to it"
                                                               : "it was written to";

@@ -39,8 +39,8 @@ Result<const Format*> format_of_backup(std::span<const Format* const> formats, E
   auto source = find_restore_source(formats, files, backup.place);
   if (!source && source.error().code == ErrorCode::not_a_store) {
     source.error().message =
-        "there is no readable backup.json here; --restore takes one backup, and --backups a "
-        "directory of them";
+        "there is no readable backup.json here; --restore takes one backup, or a directory of them "
+        "if the store is missing or empty; for any other store, pass the directory with --backups";
   }
   VARVE_TRY(source);
   return source->format;

@@ -143,10 +143,13 @@ std::string_view to_text(RepairOutcome outcome) {
 
 std::string summary(const RepairReport& report) {
   if (report.outcome == RepairOutcome::healthy) {
+    const bool may_lack_records = model::has_effect(report.consequences, "backup_has_more") ||
+                                  model::has_effect(report.consequences, "earlier_loss");
     return report.consequences.empty()
                ? report.path + " is healthy. Nothing was changed."
-               : fmt::format("{} is healthy, apart from {}. Nothing was changed.", report.path,
-                             model::count_of(report.consequences.size(), "warning"));
+               : fmt::format("{} is healthy, apart from {}{}. Nothing was changed.", report.path,
+                             model::count_of(report.consequences.size(), "warning"),
+                             may_lack_records ? ": a backup may have records that it lacks" : "");
   }
   if (report.outcome != RepairOutcome::repaired) {
     return fmt::format("Nothing was changed. {} To carry it out, run: {}", harm_text(report, false),

@@ -22,8 +22,12 @@ namespace varve::tay {
 
 namespace {
 
-// STORE comes last, and before it what says which epoch is the truth.
+// STORE comes last, and before it what says which epoch is the truth. The second copy of the terms
+// comes first, as for any reader, or the file itself would seem to have lost the newest entries.
 int rank(const model::CopyMember& member) {
+  if (member.path == k_terms_copy_name) {
+    return -1;
+  }
   return member.path == k_store_name ? 2 : member.path == k_current_name ? 1 : 0;
 }
 

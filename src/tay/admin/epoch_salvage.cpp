@@ -182,7 +182,10 @@ class EpochSalvage {
     // Without both of its files of terms, a queue looks like one that never had any.
     if (const std::string& backup = survey_.terms.lost_terms_from(); !backup.empty()) {
       report_.verdict = worse(report_.verdict, Verdict::damaged);
-      model::add_consequence(report_, survey_.terms.consequence());
+      VARVE_ASSIGN(auto stated, survey_.terms.consequences(files, *snapshot_.root, found_));
+      for (Consequence& one : stated) {
+        model::add_consequence(report_, std::move(one));
+      }
       model::state_taken_from(backup, request_, report_);
     }
     if (output_ != nullptr) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <memory>
+#include <optional>
 
 #include "io/join.hpp"
 #include "model/effect.hpp"
@@ -95,28 +96,61 @@ Result<void> SalvagedTerms::add_from_backup(io::FileSystem& files, io::Directory
   for (std::size_t index = 0; index < found.jobs.size(); ++index) {
     const Job& job = found.jobs.jobs()[index];
     if (add(job.id, job.inserted_at) && !is_terminal(job.state)) {
-      lacking_.push_back(affected_job(job.id, job.state, found.jobs.text(job.worker)));
+      ++lacking_;
     }
   }
   for (const auto& [name, schedule] : found.epoch.schedules()) {
     if (schedule.cancelled_at == k_nil && add(derived_job_id("terms", name), k_of_schedule)) {
-      lacking_.emplace_back(name);
+      ++lacking_;
     }
   }
-  if (lacking_from_.empty() && !lacking_.empty()) {
+  if (lacking_from_.empty() && lacking_ != 0) {
     lacking_from_ = backup;
   }
   return {};
 }
 
-Consequence SalvagedTerms::consequence() const {
-  return model::consequence_of(
-      "terms_from_backup", model::Bound::at_least, lacking_.size(),
-      "the queue has lost the locks, expiries or timeouts of " +
-          model::count_of(lacking_.size(), "job or schedule", "jobs or schedules") +
-          ", which are taken from the backup; a job that was added between that backup and the "
-          "loss runs without its own",
-      lacking_);
+Result<std::vector<Consequence>> SalvagedTerms::consequences(io::FileSystem& files,
+                                                             io::Directory& store,
+                                                             const Examination& found) const {
+  VARVE_ASSIGN(const Snapshot backup, take_snapshot(files, lacking_from_, k_no_limit));
+  VARVE_ASSIGN(const Examination saved, examine(backup, {.threads = 0}));
+  TermsFile own(store);
+  VARVE_TRY(own.load());
+  const auto has_terms = [&](const Id& id, std::uint64_t inserted_at) {
+    return own.find(id, inserted_at) != nullptr || added_.contains({id, inserted_at});
+  };
+  // One that never had any looks the same.
+  Json::Array doubtful;
+  for (std::size_t index = 0; index < found.jobs.size(); ++index) {
+    const Job& job = found.jobs.jobs()[index];
+    const Job* const earlier = saved.jobs.find(job.id);
+    const bool is_newer = earlier == nullptr || earlier->inserted_at != job.inserted_at;
+    if (is_newer && !is_terminal(job.state) && !has_terms(job.id, job.inserted_at)) {
+      doubtful.push_back(affected_job(job.id, job.state, found.jobs.text(job.worker)));
+    }
+  }
+  for (const auto& [name, schedule] : found.epoch.schedules()) {
+    if (schedule.cancelled_at == k_nil && !saved.epoch.schedules().contains(name) &&
+        !has_terms(derived_job_id("terms", name), k_of_schedule)) {
+      doubtful.emplace_back(name);
+    }
+  }
+  const auto amount = [](std::uint64_t count) {
+    return model::count_of(count, "job or schedule", "jobs or schedules");
+  };
+  std::vector<Consequence> out = {
+      model::consequence_of("terms_from_backup", model::Bound::exact, lacking_,
+                            "the queue has lost the locks, expiries or timeouts of " +
+                                amount(lacking_) + ", and gets them back from the backup")};
+  if (const std::uint64_t count = doubtful.size(); count != 0) {
+    out.push_back(model::consequence_of(
+        "terms_lost", model::Bound::at_most, count,
+        amount(count) + " that the backup lacks may have lost a lock, an expiry or a timeout, and "
+                        "would run without it; --list names them",
+        std::move(doubtful)));
+  }
+  return out;
 }
 
 Result<void> SalvagedTerms::write(io::Directory& store, io::Directory& salvaged) const {

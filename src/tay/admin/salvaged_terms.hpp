@@ -5,9 +5,9 @@
 #pragma once
 
 #include <map>
-#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "engine/backup/intent.hpp"
 #include "tay/queue/terms_file.hpp"
@@ -25,7 +25,7 @@ class SalvagedTerms {
                                const std::string& backup, const Examination& found);
   // Declares that the store never needed what was taken so far, because it lacked those jobs.
   void expect_additions() {
-    lacking_.clear();
+    lacking_ = 0;
     lacking_from_.clear();
   }
   bool has_additions() const { return !added_.empty(); }
@@ -33,15 +33,16 @@ class SalvagedTerms {
   // The backup that has supplied terms which the store's intact files should have had, for a job
   // that can still run or for an active schedule. Empty if there is none.
   const std::string& lost_terms_from() const { return lacking_from_; }
-  // Names those jobs and schedules.
-  Consequence consequence() const;
+  // If there is one: counts those terms, and names what is newer than that backup and has none.
+  Result<std::vector<Consequence>> consequences(io::FileSystem& files, io::Directory& store,
+                                                const Examination& found) const;
 
   // Does nothing if the files of `store` are to be copied.
   Result<void> write(io::Directory& store, io::Directory& salvaged) const;
 
  private:
   std::map<std::pair<Id, std::uint64_t>, JobTerms> added_;  // by id and `inserted_at`
-  Json::Array lacking_;
+  std::uint64_t lacking_ = 0;
   std::string lacking_from_;
 };
 

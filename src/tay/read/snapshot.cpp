@@ -231,7 +231,8 @@ void tell_surroundings(const Snapshot& snapshot, bool before_errors, FindingSink
           surrounding(Severity::warning, "existing_root_or_lock_missing", std::string(k_lock_name),
                       "the lock file is missing; the original engine does not open a store without "
                       "it; stop every process that uses the store, then "
-                      "create an empty .tay-owner.lock");
+                      "create an empty .tay-owner.lock; if the store was moved, first fetch its "
+                      "other hidden files too, which have its locks, holds and policies");
       finding.kind = to_text(RefusalKind::ownership_unavailable);
       findings.add(std::move(finding));
     }

@@ -48,7 +48,7 @@ std::expected<Ownership, Refusal> Ownership::take(io::FileSystem& files, const s
         ((*root)->identity_of(k_store_name) || (*root)->identity_of(k_epochs_name))) {
       refusal.message =
           "the lock file is missing; stop every process that uses the store, then create an empty "
-          "file of this name";
+          "file of this name; if the store was moved, first fetch its other hidden files too";
     }
     return std::unexpected(std::move(refusal));
   }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Which backups `--keep-last` removes, and which one `restore --latest` takes.
+#include <chrono>
 #include <functional>
+#include <thread>
 
 #include "base/bytes.hpp"
 #include "engine/replace/salvage_in_place.hpp"

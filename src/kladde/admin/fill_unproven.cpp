@@ -2,6 +2,7 @@
 #include "kladde/admin/fill_unproven.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 #include <iterator>
 #include <map>
 #include <set>
@@ -110,10 +111,15 @@ class PageJudge {
     return std::ranges::equal(own, saved);
   }
 
-  // Whether one of the shifts on `page` is none, or is also that of a page that both files have.
+  // Whether one of the shifts on `page` is small, or is also that of a page that both files have.
   Result<bool> is_shift_confirmed(const Shifts& shifts, PageNumber page) {
     const auto& own = shifts.at(page);
-    if (own.contains(0)) {
+    // Insertions and removals in a vector give such a shift, and another part of it a larger one.
+    constexpr std::int64_t k_max_small_shift_bytes = k_page_bytes / 2;
+    const auto is_small = [](std::optional<std::int64_t> shift) {
+      return shift && std::abs(*shift) < k_max_small_shift_bytes;
+    };
+    if (std::ranges::any_of(own, is_small)) {
       return true;
     }
     for (const auto& [other, theirs] : shifts) {

@@ -6,8 +6,8 @@
 //   1. The document continues the copy's count of records, and no newer copy has that page intact.
 //   2. The page is in use in the copy, and the damaged one does not show a later epoch.
 //   3. With the copy's pages in place, every page verifies, and the value reads without a fault.
-//   4. A data page has the bytes of the same allocations as in the copy, at the same offsets, or
-//      shifted as far as those on a page that both files have.
+//   4. A data page has the bytes of the same allocations as in the copy, at nearly the same
+//      offsets, or shifted as far as those on a page that both files have.
 //   5. A table page still decides something. A flush restates all that when it drops the page.
 //
 // What remains is a page that was dropped and then written again for the same parts of the value.

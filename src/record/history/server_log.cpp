@@ -158,8 +158,8 @@ Result<void> ServerLog::sample(std::uint64_t seq, const Subscriber::Visitor& vis
   }
   if (wants_more) {
     // A server answers a seq that it has not reached with its live events.
-    VARVE_TRY(stream_.sample(seq, k_anchor_wait_us,
-                             [&](const jss::Event& row) { return row.seq >= seq && visit(row); }));
+    VARVE_TRY(stream_.sample_log(
+        seq, [&](const jss::Event& row) { return row.seq >= seq && visit(row); }));
   }
   return {};
 }

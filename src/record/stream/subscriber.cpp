@@ -8,6 +8,7 @@
 #include "base/pipeline.hpp"
 #include "base/reasons.hpp"
 #include "io/small_file.hpp"
+#include "jss/payload/end_mark.hpp"
 #include "model/cursor.hpp"
 
 namespace varve::serve {
@@ -20,6 +21,10 @@ constexpr std::chrono::milliseconds k_receive_wait{50};
 
 bool is_too_old(const UpgradeFailure& failure) {
   return failure.status / 100 == 4 && failure.body.contains(k_cursor_too_old);
+}
+
+bool is_end_mark(const StreamChunk::Other& message) {
+  return message.kind == StreamChunk::Other::Kind::info && message.name == jss::k_end_mark_name;
 }
 
 }  // namespace
@@ -220,8 +225,18 @@ Result<std::optional<std::uint64_t>> Subscriber::stated_next_seq() const {
 
 Result<bool> Subscriber::sample(std::optional<std::uint64_t> cursor, std::int64_t wait_us,
                                 const Visitor& visitor, AtGap at_gap) const {
-  const auto stream =
-      world_.connect(address_.server, address_.request({}, cursor, 0, options_.silence), remote_);
+  return probe(address_.request({}, cursor, 0, options_.silence), wait_us, visitor, at_gap);
+}
+
+Result<bool> Subscriber::sample_log(std::uint64_t seq, const Visitor& visitor) const {
+  WebSocketClient::Request request = address_.request({}, seq, 0, options_.silence);
+  request.asks_for_end_mark = true;
+  return probe(request, k_anchor_wait_us, visitor, AtGap::stop);
+}
+
+Result<bool> Subscriber::probe(const WebSocketClient::Request& request, std::int64_t wait_us,
+                               const Visitor& visitor, AtGap at_gap) const {
+  const auto stream = world_.connect(address_.server, request, remote_);
   if (!stream) {
     if (is_too_old(stream.error())) {
       return false;
@@ -256,7 +271,8 @@ Result<bool> Subscriber::visit(MessageStream& stream, std::int64_t wait_us, cons
       return fail(ErrorCode::io, model::k_gap_reason,
                   "the server's stream has a gap, which only its sealed segments can bridge");
     }
-    return world_.steady_us() - active_us >= wait_us ? turn(Cause::stalled) : Flow<>();
+    const bool has_ended = std::ranges::any_of(chunk.others, is_end_mark);
+    return has_ended || world_.steady_us() - active_us >= wait_us ? turn(Cause::stalled) : Flow<>();
   });
   if (end.cause == Cause::lost) {
     return std::unexpected(std::move(end.error));

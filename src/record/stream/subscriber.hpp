@@ -74,11 +74,15 @@ class Subscriber {
   using Visitor = std::function<bool(const jss::Event&)>;
   Result<bool> sample(std::optional<std::uint64_t> cursor, std::int64_t wait_us,
                       const Visitor& visitor, AtGap at_gap = AtGap::stop) const;
+  // The same, but `varve serve` spares it the wait at the end of its log.
+  Result<bool> sample_log(std::uint64_t seq, const Visitor& visitor) const;
   // True once `visitor` returns false; false once no event has come for `wait_us`.
   Result<bool> visit(MessageStream& stream, std::int64_t wait_us, const Visitor& visitor,
                      AtGap at_gap) const;
 
  private:
+  Result<bool> probe(const WebSocketClient::Request& request, std::int64_t wait_us,
+                     const Visitor& visitor, AtGap at_gap) const;
   Result<void> fetch_dictionary();
   // Changes the next request in response to a refusal. False if no change can help.
   bool adapt(const UpgradeFailure& failure, bool dictionary_is_fresh, jss::SnapshotRequest& filter);

@@ -54,9 +54,10 @@ inline constexpr std::size_t k_uris_per_page = 50'000;
 Result<void> records_before(io::FileSystem& files, const DatabaseOptions& options,
                             std::span<const AccountCut> cuts, const UriPageVisitor& visit,
                             std::size_t page_size = k_uris_per_page);
-// The DIDs of all rows, on the same terms.
+// The DIDs of all records of the wanted collections, on the same terms.
 Result<std::vector<std::string>> stored_accounts(io::FileSystem& files,
-                                                 const DatabaseOptions& options);
+                                                 const DatabaseOptions& options,
+                                                 const RecordsCollection& is_wanted);
 
 struct StoredAccountState {
   std::string rev;     // the highest that the database has read; empty if it is unknown

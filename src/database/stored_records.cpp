@@ -151,16 +151,26 @@ Result<TypeDefinitions> stored_definitions(io::FileSystem& files, const Database
 }
 
 Result<std::vector<std::string>> stored_accounts(io::FileSystem& files,
-                                                 const DatabaseOptions& options) {
+                                                 const DatabaseOptions& options,
+                                                 const RecordsCollection& is_wanted) {
   if (lacks_sqlite_file(files, options)) {
     return {};
   }
   VARVE_ASSIGN(const auto database, open_as_reader(files, options));
-  VARVE_ASSIGN(const auto tables, tables_with_records(*database, options.prefix));
+  VARVE_ASSIGN(const StoredTables tables, read_stored_tables(*database, options.prefix));
+  const std::string waiting = own_table_name(options.prefix, k_waiting_table);
+  VARVE_ASSIGN(const bool has_waiting, is_marked(*database, waiting));
   std::set<std::string> dids;
-  for (const std::string& table : tables) {
-    VARVE_ASSIGN(const auto found,
-                 database->run("select distinct did from " + base::in_quotes(table)));
+  for (const auto& [table, collection] : tables) {
+    if (!is_wanted(collection)) {
+      continue;
+    }
+    std::string select = "select distinct did from " + base::in_quotes(table);
+    if (has_waiting) {
+      select += fmt::format(" union select did from {} where table_name = {}",
+                            base::in_quotes(waiting), base::in_quotes(table, '\''));
+    }
+    VARVE_ASSIGN(const auto found, database->run(select));
     dids.insert(found.begin(), found.end());
   }
   return std::vector(dids.begin(), dids.end());

@@ -454,8 +454,11 @@ Result<void> GapKeeper::records_before(const serve::AccountTimes& cuts,
       stop, [&] { return database::records_before(world_.files, database_, accounts, visit); });
 }
 
-Result<std::vector<std::string>> GapKeeper::stored_accounts(const std::function<bool()>& stop) {
-  return ask_until(stop, [this] { return database::stored_accounts(world_.files, database_); });
+Result<std::vector<std::string>> GapKeeper::stored_accounts(const serve::NameSet& collections,
+                                                            const std::function<bool()>& stop) {
+  const auto is_wanted = [&](std::string_view name) { return collections.includes(name); };
+  return ask_until(stop,
+                   [&] { return database::stored_accounts(world_.files, database_, is_wanted); });
 }
 
 Result<std::vector<serve::ReadAccount>> GapKeeper::read_accounts(

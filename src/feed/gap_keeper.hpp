@@ -75,7 +75,8 @@ class GapKeeper final : public database::ArchiveKeeper, public serve::RepairOrde
   }
   Result<void> records_before(const serve::AccountTimes& cuts, const serve::UriVisitor& visit,
                               const std::function<bool()>& stop) override;
-  Result<std::vector<std::string>> stored_accounts(const std::function<bool()>& stop) override;
+  Result<std::vector<std::string>> stored_accounts(const serve::NameSet& collections,
+                                                   const std::function<bool()>& stop) override;
   Result<std::vector<serve::ReadAccount>> read_accounts(const std::vector<std::string>& dids,
                                                         const std::function<bool()>& stop) override;
 

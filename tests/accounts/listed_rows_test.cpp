@@ -135,7 +135,8 @@ class ReaderOfOneRecord final : public RepairOrders {
   bool has_order() override { return false; }
   RepairOrder take_order() override { return {}; }
   void finish_order(const RepairResult& /*result*/) override {}
-  Result<std::vector<std::string>> stored_accounts(const std::function<bool()>& /*stop*/) override {
+  Result<std::vector<std::string>> stored_accounts(const serve::NameSet& /*collections*/,
+                                                   const std::function<bool()>& /*stop*/) override {
     return std::vector<std::string>{"did:plc:ada"};
   }
   Result<std::vector<ReadAccount>> read_accounts(const std::vector<std::string>& /*dids*/,

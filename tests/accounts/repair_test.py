@@ -164,6 +164,10 @@ class PopularType(App):
         self.assertEqual(self.sql("select text from memo"), ["memo"])
         self.assertEqual(self.sql("select text from badge"), ["new"] * 4)
         self.assertEqual(self.shown(), ["earlier", "new", "old"])
+        self.ada.delete(NOTE, "old")
+        self.outage()
+        self.assertIn(f"stays a gap for {BADGE}", self.feed(*self.LIMIT))
+        self.assertEqual(self.shown(), ["earlier", "new"])
         self.assertNotIn("open gap", self.feed())
         self.assertEqual((self.sql("select count(*) from badge"), self.gaps()), ([8], []))
 

@@ -90,7 +90,8 @@ class ReaderOfAnExpiredRecord final : public RepairOrders {
     EXPECT_TRUE(cuts.contains("did:plc:ada"));
     return visit({"at://did:plc:ada/org.example.post/a", "at://did:plc:ada/org.example.post/x"});
   }
-  Result<std::vector<std::string>> stored_accounts(const std::function<bool()>&) override {
+  Result<std::vector<std::string>> stored_accounts(const serve::NameSet& /*collections*/,
+                                                   const std::function<bool()>&) override {
     return {};
   }
   Result<std::vector<ReadAccount>> read_accounts(const std::vector<std::string>&,

@@ -106,7 +106,8 @@ Result<void> AccountSearch::find_known(const BackgroundStep::Stop& stop) {
   VARVE_TRY(archive_.read(HistoryScope{{true}, terms_.recorded_collections}.predicate(),
                           each_row_until(stop, add_author)));
   if (terms_.reader != nullptr) {
-    VARVE_ASSIGN(const auto stored, terms_.reader->stored_accounts(stop));
+    VARVE_ASSIGN(const auto stored,
+                 terms_.reader->stored_accounts(terms_.recorded_collections, stop));
     for (const std::string& did : stored) {
       VARVE_TRY(add(did));
     }

@@ -27,7 +27,7 @@ class AccountSearch {
  public:
   struct Terms {
     HistoryScope scope;
-    NameSet recorded_collections;    // the archive's accounts are those with a record in these
+    NameSet recorded_collections;    // the known accounts are those with a record in these
     RepairOrders* reader = nullptr;  // null unless it may have records that the archive lacks
   };
 

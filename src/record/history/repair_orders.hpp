@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "record/history/history_scope.hpp"
 #include "record/history/history_spans.hpp"
 
 namespace varve::serve {
@@ -71,8 +72,9 @@ class RepairOrders {
   // which a resync or a deletion has ended them. It may wait until `stop` returns true.
   virtual Result<void> records_before(const AccountTimes& cuts, const UriVisitor& visit,
                                       const std::function<bool()>& stop) = 0;
-  // The DIDs of all records that a reader has. It may wait likewise.
-  virtual Result<std::vector<std::string>> stored_accounts(const std::function<bool()>& stop) = 0;
+  // The DIDs of all records that a reader has in these collections. It may wait likewise.
+  virtual Result<std::vector<std::string>> stored_accounts(const NameSet& collections,
+                                                           const std::function<bool()>& stop) = 0;
   // Those of `dids` that it knows. It may wait likewise.
   virtual Result<std::vector<ReadAccount>> read_accounts(const std::vector<std::string>& dids,
                                                          const std::function<bool()>& stop) = 0;

@@ -114,8 +114,8 @@ void offer_creation_time(const FeedOptions& options, const jss::TableSpec& table
   };
   if (std::ranges::none_of(options.database.choice.columns, names_it)) {
     options.record.notify(fmt::format(
-        "the field createdAt of {} is not a string, so created_at stays null; to get its values, "
-        "pass --columns '*,{}'",
+        "the field createdAt of {0} is not a string, so created_at stays null; its values are in "
+        "the column {1}, which you can add with --columns '*,{1}'",
         table.collection, column->name));
   }
 }

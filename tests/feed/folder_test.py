@@ -12,6 +12,9 @@ INTEGER = {"type": "integer"}
 
 
 class Folder(AppTest):
+    def feed(self, *options, code=0):
+        return super().feed(*options, code=code, until=["--catch-up"])
+
     def test_an_earlier_version_inside_the_folder_is_not_the_current_one(self):
         (self.folder / "old").mkdir()
         self.lexicon(STATUS, {"stars": INTEGER | {"maximum": 10}}, file="old/status")
@@ -57,7 +60,7 @@ class Folder(AppTest):
         self.assertEqual([bool(reason) for reason in self.reasons()], [False, *[True] * 4])
         for key, value in (("maximum", "5"), ("minimum", None), ("enum", ["1"]), ("const", 1.5)):
             self.lexicon(STATUS, {"stars": INTEGER | {key: value}})
-            self.assertIn(f"{STATUS}.json: a `{key}` in the definition main has", self.feed())
+            self.assertIn(f"{STATUS}.json: main.stars.{key} has a value", self.feed())
 
     def test_a_creation_time_of_another_type_has_a_column_on_request(self):
         self.lexicon(STATUS, {"createdAt": INTEGER})

@@ -185,8 +185,9 @@ class CatalogBuilder {
       const LexiconDocument& first = *firsts.emplace(document.id, &document).first->second;
       if (first.json != document.json) {
         catalog_.warnings.push_back(fmt::format(
-            "{} and {} define {} differently, and the former counts; remove one of them",
-            first.path, document.path, document.id));
+            "{} and {} define {} differently, and the former counts; remove one of them{}",
+            first.path, document.path, document.id,
+            catalog_.is_app ? ", or name the earlier version with --also-valid" : ""));
       }
     }
   }

@@ -83,8 +83,10 @@ std::unexpected<Error> with_folder_advice(Error error, const std::string& path) 
   SearchedFolder root = search_lexicons(io::posix_file_system(), path, 0, budget);
   if (root.has_other_json && !root.has_own_lexicons && !root.folders.empty()) {
     root.folders.resize(std::min(root.folders.size(), k_max_named_folders));
-    error.message += fmt::format("; pass only the folder that has the lexicons: {}",
-                                 fmt::join(root.folders, " or "));
+    error.message +=
+        fmt::format("; move that file away, or pass only {} the lexicons: {}",
+                    root.folders.size() == 1 ? "the folder that has" : "the folders that have",
+                    fmt::join(root.folders, " and "));
   }
   return std::unexpected(std::move(error));
 }

@@ -153,11 +153,10 @@ Rules::Rules(const LexiconDocuments& documents) {
       Definition definition{.key = node["key"].text(),
                             .digest = base::xxh3_64(base::as_bytes(json_of(node)))};
       definition.rule = compile(node["type"].text() == "record" ? node["record"] : node,
-                                document.id, 0, definition);
+                                document.id, "", 0, definition);
       for (const std::string& key : definition.unread) {
-        warnings_.push_back(fmt::format(
-            "{}: a `{}` in the definition {} has a value of the wrong type, which is ignored",
-            document.path, key, name));
+        warnings_.push_back(fmt::format("{}: {}{} has a value of the wrong type, which is ignored",
+                                        document.path, name, key));
       }
       definitions_.emplace(absolute_name(document.id, std::string("#").append(name)),
                            std::move(definition));
@@ -166,21 +165,23 @@ Rules::Rules(const LexiconDocuments& documents) {
   link();
 }
 
-std::size_t Rules::compile(const NoteValue& node, std::string_view id, unsigned depth,
-                           Definition& owner) {
+std::size_t Rules::compile(const NoteValue& node, std::string_view id, const std::string& place,
+                           unsigned depth, Definition& owner) {
   ConstraintReader constraints(node);
   Rule rule = constraints.read();
   if (rule.kind == Rule::Kind::anything || depth == k_max_definition_depth) {
     return 0;
   }
-  owner.unread.merge(constraints.unread);
+  for (const std::string& key : constraints.unread) {
+    owner.unread.insert(fmt::format("{}.{}", place, key));
+  }
   // Release 0.8 ignored such a number, so the rows that it has checked must be checked again.
   owner.digest += constraints.has_converted ? 1 : 0;
   const auto refer = [&](const NoteValue& reference) {
     return *owner.references.insert(absolute_name(id, reference.text())).first;
   };
   if (rule.kind == Rule::Kind::array) {
-    rule.parts.push_back({"", compile(node["items"], id, depth + 1, owner)});
+    rule.parts.push_back({"", compile(node["items"], id, place + ".items", depth + 1, owner)});
   } else if (rule.kind == Rule::Kind::reference) {
     rule.parts.push_back({refer(node["ref"])});
   } else if (rule.kind == Rule::Kind::variant) {
@@ -193,8 +194,10 @@ std::size_t Rules::compile(const NoteValue& node, std::string_view id, unsigned 
     std::set<std::string_view> seen;
     for (const auto& [name, property] : members_of(node["properties"]).value_or(JsonMembers())) {
       if (seen.insert(name).second) {
-        rule.parts.push_back({std::string(name), compile(property, id, depth + 1, owner),
-                              required.contains(name), nullable.contains(name)});
+        rule.parts.push_back(
+            {std::string(name),
+             compile(property, id, fmt::format("{}.{}", place, name), depth + 1, owner),
+             required.contains(name), nullable.contains(name)});
       }
     }
   }

@@ -76,7 +76,7 @@ class Rules {
     std::string key = {};  // of a record
     std::uint64_t digest = 0;
     std::set<std::string> references = {};
-    std::set<std::string> unread = {};  // the keys of the constraints that cannot be applied
+    std::set<std::string> unread = {};  // the constraints that it cannot apply, as ".stars.maximum"
   };
   // Null if it is missing.
   const Definition* find(std::string_view name) const;
@@ -90,12 +90,13 @@ class Rules {
   const Rule& target(std::string_view id, std::string_view reference) const;
   // The names of a definition and of all that it depends on, including the missing ones.
   std::set<std::string> closure(const std::string& name) const;
-  // One for each such key of each definition.
+  // One for each such constraint of each definition.
   const std::vector<std::string>& warnings() const { return warnings_; }
 
  private:
-  std::size_t compile(const NoteValue& node, std::string_view id, unsigned depth,
-                      Definition& owner);
+  // `place`: that of the node within its definition, as in Definition::unread.
+  std::size_t compile(const NoteValue& node, std::string_view id, const std::string& place,
+                      unsigned depth, Definition& owner);
   std::size_t resolve(std::size_t index) const;
   void link();
 

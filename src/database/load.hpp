@@ -53,6 +53,8 @@ struct DatabaseLoad {
   // Gives `write` the changes of accounts, in batches; with `with_ends`, also those that end rows.
   Result<void> replay(Predicate wanted, bool with_ends,
                       const std::function<Result<void>(const PendingChanges&)>& write);
+  // A reconcile also applies the events after the database's cursor, which may be live changes.
+  Result<void> see_unread_events(const model::Cursor& place);
   // Makes the tables agree with the store, as far as it can know. It leaves out the tables that
   // await their first load. See reconcile.cpp.
   Result<void> reconcile(std::span<const DatabaseLayout::Need> needs);

@@ -325,6 +325,32 @@ class Reconcile {
 
 }  // namespace
 
+Result<void> DatabaseLoad::see_unread_events(const model::Cursor& place) {
+  // About 100 MB. The changes of any further events count as those of the reconcile.
+  constexpr std::size_t k_max_unread_events = 500'000;
+  ChangeWatch& changes = session.writer.changes;
+  // Only with a keeper is the cursor known to be one of this archive.
+  if (!changes.is_on() || !session.missed) {
+    return {};
+  }
+  Predicate unread = rows;
+  unread.seq_first = place.last.value_or(0) + 1;
+  PendingChanges pending;
+  std::size_t count = 0;
+  const auto add = [&](const model::Change& change, const store::FeedRow& row) -> Result<void> {
+    if (count + pending.count < k_max_unread_events) {
+      pending.add(change, row);
+    }
+    if (!pending.is_full()) {
+      return {};
+    }
+    count += pending.count;
+    return changes.see_events(std::exchange(pending, {}));
+  };
+  VARVE_TRY(session.run.feed.replay(snapshot, std::move(unread), add, findings));
+  return changes.see_events(pending);
+}
+
 Result<void> DatabaseLoad::reconcile(std::span<const DatabaseLayout::Need> needs) {
   return Reconcile(*this, needs).run();
 }

@@ -402,6 +402,9 @@ class DatabaseSetUp final : private FindingSink {
         load_.checks[at] = {};
       }
     }
+    if (place_) {
+      VARVE_TRY(load_.see_unread_events(*place_));
+    }
     VARVE_TRY(load_.reconcile(needs_));
     VARVE_TRY(Result<void>(damage_));
     for (const auto& [at, check] : load_.checks) {

@@ -41,6 +41,10 @@ class AnyDatabase:
         self.db.run(f"delete from varve_changes where id <= {self.last_id}")
         return words
 
+    def await_row(self, key, feed):
+        wait_until(lambda: self.uri(key) in self.values("select uri from note")
+                   or feed.check_running())
+
     def changes(self, *options):
         self.feed(*options)
         return self.take()
@@ -136,6 +140,15 @@ class AnyDatabase:
         self.assertEqual(self.changes(), ["create long"])
         self.assertEqual(self.changes("--reconcile"), [])
 
+    def test_a_reconcile_leaves_the_unread_events_live(self):
+        self.begin("a", "b")
+        self.db.run(f"delete from note where uri = '{self.uri('a')}'")
+        self.put("c")
+        self.ada.delete(NOTE, "b")
+        self.feed(db=self.new_database("ahead"))
+        self.assertEqual(self.changes("--reconcile"),
+                         ["live create c", "live delete b", "create a"])
+
     def test_the_database_remembers_the_option(self):
         self.put("early")
         self.feed()
@@ -155,8 +168,7 @@ class AnyDatabase:
             feed = self.start(*self.command(), *options)
             for key in (f"before{columns}", f"after{columns}"):
                 self.put(key)
-                wait_until(lambda: self.uri(key) in self.values("select uri from note")
-                           or feed.check_running())
+                self.await_row(key, feed)
                 if key.startswith("before"):
                     self.db.run("drop table varve_changes")
             self.assertEqual(feed.stop(), 0)
@@ -343,8 +355,9 @@ class FromAnArchive(AppTest):
         count = 60_000
         self.append("create", "a")
         self.changes()
-        self.sql(f"""with recursive n (i) as (select 1 union all select i + 1 from n where i < {count})
-                     insert into note (uri, did) select 'at://x/' || i, 'did:web:example.org' from n""")
+        self.sql(f"""
+            with recursive n (i) as (select 1 union all select i + 1 from n where i < {count})
+            insert into note (uri, did) select 'at://x/' || i, 'did:web:example.org' from n""")
         self.append("sync")
         self.assertEqual(len(self.changes("--resync-wait", 0)), count + 1)
 

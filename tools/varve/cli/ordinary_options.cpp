@@ -28,7 +28,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
      "partition-by resume face to url create force"},
     {"feed",
      "output app table lexicon columns containing prefix did-file archive keep compact-every "
-     "collection narrow from history catch-up metrics api-key-file"},
+     "collection narrow from history changes catch-up metrics api-key-file"},
     {"follow",
      "from cursor-file table columns numbers payload did collection kind active-only limit "
      "idle-exit allow-gap lexicon json"},

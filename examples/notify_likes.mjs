@@ -25,18 +25,19 @@ const NOTIFY = `insert into notifications
 
 async function openSqlite(path) {
   const { default: Database } = await import("better-sqlite3");
-  const db = new Database(path, { fileMustExist: true, timeout: 60_000 });
-  const hasChanges = db.prepare("select 1 from varve_changes limit 1");
+  const db = new Database(path, { timeout: 60_000 });
   const statements = new Map();
+  const query = (text, ...values) => {
+    if (!statements.has(text)) statements.set(text, db.prepare(text.replace("$1", "?")));
+    const statement = statements.get(text);
+    return statement.reader ? statement.all(values) : statement.run(values);
+  };
   return {
     begin: "begin immediate",
-    query(text, ...values) {
-      if (!statements.has(text)) statements.set(text, db.prepare(text.replace("$1", "?")));
-      const statement = statements.get(text);
-      return statement.reader ? statement.all(values) : statement.run(values);
-    },
+    findTable: "select 1 from sqlite_schema where name = 'varve_changes'",
+    query,
     async waitForChanges() {
-      while (!hasChanges.get()) await sleep(POLL_MS);
+      while (query("select 1 from varve_changes limit 1").length === 0) await sleep(POLL_MS);
     },
   };
 }
@@ -52,6 +53,7 @@ async function openPostgres(connectionString) {
   await client.query("listen varve_changes");
   return {
     begin: "begin",
+    findTable: "select 1 where to_regclass('varve_changes') is not null",
     query: async (text, ...values) => (await client.query(text, values)).rows,
     // It returns at once if a notification came while the last changes were handled.
     async waitForChanges() {
@@ -84,6 +86,11 @@ if (!address) {
 }
 const db = await (/^postgres(ql)?:/.test(address) ? openPostgres : openSqlite)(address);
 await db.query(CREATE);
+// A deployment may start this program before the feed.
+while ((await db.query(db.findTable)).length === 0) {
+  console.error("waiting for `varve feed --changes` to create its table");
+  await sleep(1000);
+}
 for (;;) {
   if ((await handleChanges(db)) < BATCH) await db.waitForChanges();
 }

@@ -30,6 +30,9 @@ class AnyHandler:
         self.addCleanup(handler.kill)
         return handler
 
+    def await_notifications(self, count):
+        wait_until(lambda: len(self.values("select 1 from notifications")) >= count)
+
     def test_each_live_like_notifies_once(self):
         bob = self.network.add_account(self.server)
         like = {"subject": {"uri": f"at://{self.ada.did}/{POST}/p", "cid": CID}}
@@ -46,7 +49,7 @@ class AnyHandler:
             for number in range(600):
                 bob.put(LIKE, f"{turn}-{number}", like)
                 expected.add((f"at://{bob.did}/{LIKE}/{turn}-{number}", self.ada.did, bob.did))
-            wait_until(lambda: len(self.values("select 1 from notifications")) > 600 * turn)
+            self.await_notifications(600 * turn + 1)
             self.assertIsNone(handler.poll())
             if turn < 2:
                 handler.kill()
@@ -55,11 +58,22 @@ class AnyHandler:
         self.assertEqual(set(self.values("select * from notifications")), expected)
 
 
-class Sqlite(AnyHandler, Evolving):
+class Example(AnyHandler):
+    def test_it_may_start_before_the_feed(self):
+        self.start_handler()
+        wait_until(lambda: self.columns("notifications"))
+        self.feed()
+        self.ada.put(POST, "p", {"text": "hello"})
+        self.ada.put(LIKE, "l", {"subject": {"uri": f"at://{self.ada.did}/{POST}/p", "cid": CID}})
+        self.feed()
+        self.await_notifications(1)
+
+
+class Sqlite(Example, Evolving):
     pass
 
 
-class Postgres(OnPostgres, AnyHandler, Evolving):
+class Postgres(OnPostgres, Example, Evolving):
     pass
 
 

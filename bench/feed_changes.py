@@ -46,7 +46,8 @@ def feed_command(program: str, url: str, database: Any, archive: pathlib.Path) -
 def record_of(number: int, post_uri: str) -> tuple[str, dict[str, Any]]:
     """One of five is a post, and the others like `post_uri`."""
     collection = LIKE if number % 5 else POST
-    body = {"subject": {"uri": post_uri, "cid": CID}} if number % 5 else {"text": "varve " * 20}
+    like: dict[str, Any] = {"subject": {"uri": post_uri, "cid": CID}}
+    body = like if number % 5 else {"text": "varve " * 20}
     return collection, {"$type": collection, "createdAt": "2026-07-04T12:00:00Z"} | body
 
 
@@ -57,6 +58,10 @@ def append_events(source: pathlib.Path, numbers: range) -> None:
         did = f"did:web:u{number * 7919 % ACCOUNTS}.example.org"
         lines.append(json.dumps({"kind": "create", "did": did, "collection": collection,
                                  "rkey": str(number), "record": record}))
+        if number % 100 == 1:  # as on the network, the feed also meets hidden accounts
+            did = f"did:web:away{number}.example.org"
+            status = {"did": did, "active": False, "status": "deactivated"}
+            lines.append(json.dumps({"kind": "account", "did": did, "record": status}))
     subprocess.run([VARVE, "append", source], input="\n".join(lines), text=True, check=True,
                    capture_output=True)
 
@@ -83,7 +88,9 @@ def measure_cost(report: Report, place: Place, earlier: str | None, events: int,
         for turn, numbers in enumerate([range(1), *(
                 range(1 + at * events, 1 + (at + 1) * events) for at in range(rounds))]):
             append_events(source, numbers)
-            for name, command in commands.items():
+            # The first contender of a round also waits for the server to read the new events.
+            order, first = list(commands.items()), turn % len(commands)
+            for name, command in order[first:] + order[:first]:
                 before = place.processor_seconds()
                 subprocess.run(command, check=True, capture_output=True)
                 used[name] += [place.processor_seconds() - before] if turn else []
@@ -91,7 +98,8 @@ def measure_cost(report: Report, place: Place, earlier: str | None, events: int,
         title = f"changes, {place.name}, {name}"
         report.note(f"{title}, processor time", 1e6 * statistics.median(seconds) / events,
                     "µs per event")
-    for name, base in ("--changes", "without the option"), ("without the option", "earlier release"):
+    for name, base in (("--changes", "without the option"),
+                       ("without the option", "earlier release")):
         if base in used:
             ratios = [own / other for own, other in zip(used[name], used[base], strict=True)]
             report.note(f"changes, {place.name}, {name} over {base}", statistics.median(ratios),
@@ -129,7 +137,8 @@ def measure_lag(report: Report, place: Place, seconds: float) -> None:
             stack.callback(child.terminate)
             return child
 
-        feed = start([*feed_command(VARVE, stream.mock.url, database, work / "archive"), "--changes"])
+        feed = start([*feed_command(VARVE, stream.mock.url, database, work / "archive"),
+                      "--changes"])
         while not (stream.peers and has_rows(database, "varve_place")):
             if feed.poll() is not None:
                 raise SystemExit("the feed does not start")

@@ -3,28 +3,33 @@
 
 #include <fmt/format.h>
 
-#include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 
 namespace varve::database {
 
+namespace {
+
+// Empty unless the change is a write.
+std::string_view writer_of(const PendingChanges::Arrival& arrival) {
+  const store::FeedRow& row = arrival.row;
+  const bool is_write = row.batch && arrival.numbers.kind != model::Change::Kind::restate;
+  return is_write ? row.batch->columns[store::k_feed_did].bytes(row.row) : std::string_view();
+}
+
+}  // namespace
+
 Result<void> report_deactivated_writers(Database& database, const DatabaseLayout& layout,
                                         const PendingChanges& changes, ArchiveKeeper& keeper) {
-  std::unordered_map<std::string_view, std::uint64_t> writes;  // the last seq after any status
-  for (const auto& [change, row, did, status, handle] : changes.arrivals) {
-    if (change.active.has_value()) {
-      writes.erase(did);
-    } else if (row.batch && change.kind != model::Change::Kind::restate) {
-      writes[row.batch->columns[store::k_feed_did].bytes(row.row)] = change.seq;
-    }
-  }
   Database::Texts dids;
-  dids.reserve(writes.size());
+  dids.reserve(changes.arrivals.size());
   std::string scratch;
-  for (const auto& [did, seq] : writes) {
-    dids.emplace_back(stored_key(did, scratch));
+  for (const PendingChanges::Arrival& arrival : changes.arrivals) {
+    const std::string_view did = writer_of(arrival);
+    if (!did.empty() && (dids.empty() || dids.back() != did)) {
+      dids.emplace_back(stored_key(did, scratch));
+    }
   }
   VARVE_ASSIGN(dids,
                database.for_keys(fmt::format("select did from {} where did {} and hidden and "
@@ -36,10 +41,13 @@ Result<void> report_deactivated_writers(Database& database, const DatabaseLayout
   }
   // The listing that ends a deactivation appends its deletions before the new status.
   VARVE_ASSIGN(const FetchedRows fetched, keeper.fetched_rows());
-  for (const std::string& did : dids) {
-    if (const auto write = writes.find(did);
-        write != writes.end() && !fetched.includes(write->second)) {
-      keeper.doubt_deactivation(did);
+  std::set<std::string_view> undecided(dids.begin(), dids.end());
+  // Only a write after the account's last status casts doubt on that.
+  for (auto last = changes.arrivals.rbegin(); last != changes.arrivals.rend(); ++last) {
+    if (last->numbers.active.has_value()) {
+      undecided.erase(last->did);
+    } else if (!fetched.includes(last->numbers.seq) && undecided.erase(writer_of(*last)) != 0) {
+      keeper.doubt_deactivation(std::string(writer_of(*last)));
     }
   }
   return {};

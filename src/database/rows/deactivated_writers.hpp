@@ -9,7 +9,7 @@
 namespace varve::database {
 
 // Tells the keeper of those among the writers of `changes`, which the caller's transaction has
-// applied. It costs one lookup for each account.
+// applied. It costs at most one lookup for each write.
 Result<void> report_deactivated_writers(Database& database, const DatabaseLayout& layout,
                                         const PendingChanges& changes, ArchiveKeeper& keeper);
 

@@ -19,6 +19,9 @@ namespace {
 constexpr std::size_t k_max_pending_changes = 10'000;
 constexpr std::size_t k_max_pending_bytes = std::size_t{32} << 20;
 
+// The lists are usually empty, and finding that out costs less than deleting so many keys.
+constexpr std::size_t k_min_keys_for_probe = 64;
+
 // One or two rejections may be the fault of their records.
 constexpr std::uint64_t k_max_rejections_in_a_row = 2;
 
@@ -141,6 +144,13 @@ Result<void> DatabaseWriter::start(const Table& table) {
 Result<void> DatabaseWriter::unlist(const SqlTable& table, std::span<const std::string> keys) {
   VARVE_TRY(changes.watch(table, keys));  // the view hides a row whose deletion is listed
   for (const char* const list : {"varve_unconfirmed", "varve_rejected"}) {
+    if (keys.size() >= k_min_keys_for_probe) {
+      VARVE_ASSIGN(const auto any,
+                   database_.run("select 1 from " + layout_.own(list) + " limit 1"));
+      if (any.empty()) {
+        continue;
+      }
+    }
     VARVE_TRY(database_.for_keys("delete" + listed(list, table, "uri"), keys));
   }
   for (const std::string& key : keys) {

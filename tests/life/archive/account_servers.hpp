@@ -99,14 +99,16 @@ class AccountServers {
   static std::string cbor(const std::string& text) {
     return static_cast<char>(0x60 + text.size()) + text;
   }
-  static std::string record_text(const std::string& uri, const std::string& value) {
-    const std::string block =
-        "\xa2" + cbor("text") + cbor(value) + cbor("displayName") + cbor(value);
+  std::string record_text(const std::string& uri, const std::string& value) const {
+    const std::string type = truth_.type_member(uri);
+    const std::string block = (type.empty() ? "\xa2" : "\xa3") + cbor("text") + cbor(value) +
+                              (type.empty() ? "" : cbor("$type") + cbor(k_life_posts)) +
+                              cbor("displayName") + cbor(value);
     std::string cid;
     jss::append_record_cid(cid, base::as_bytes(block));
     return fmt::format(
-        R"({{"uri":"{0}","cid":"{1}","value":{{"text":"{2}","displayName":"{2}"}}}})", uri, cid,
-        value);
+        R"({{"uri":"{0}","cid":"{1}","value":{{"text":"{2}","displayName":"{2}"{3}}}}})", uri, cid,
+        value, type);
   }
 
   // How many of the events the account's server has had.

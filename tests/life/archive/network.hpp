@@ -105,6 +105,10 @@ class Repositories {
     return rows;
   }
 
+  std::string type_member(const std::string& uri) const {
+    return has_types && uri.contains(k_life_posts) ? fmt::format(R"(,"$type":"{}")", k_life_posts)
+                                                   : "";
+  }
   static std::string did_at(std::uint64_t number) {
     return fmt::format("did:web:u{}.example.org", number);
   }
@@ -133,6 +137,7 @@ class Repositories {
   std::vector<Event> events;                             // the server's seq is the index plus 1
   std::map<std::string, std::vector<Version>> versions;  // each begins with the empty value
   bool has_tids_and_replies = false;
+  bool has_types = false;          // a post has its `$type`, without which it is never valid
   std::uint64_t dormant = 0;       // change() leaves out so many accounts
   std::uint64_t stays_hidden = 0;  // activate_all() leaves out so many accounts
   bool stays_active = false;       // change() ends or hides no account
@@ -185,8 +190,8 @@ class Repositories {
     if (!value.empty()) {
       const std::string reply = fmt::format(R"(,"reply":{{"root":{{"uri":"at://root/{}"}}}})",
                                             value[value.size() - 2] % 2);
-      record = fmt::format(R"(,"record":{{"text":"{0}","displayName":"{0}"{1}}})", value,
-                           has_tids_and_replies ? reply : "");
+      record = fmt::format(R"(,"record":{{"text":"{0}","displayName":"{0}"{1}{2}}})", value,
+                           has_tids_and_replies ? reply : "", type_member(uri));
     }
     return fmt::format(R"("operation":"{}","collection":"{}","rkey":"{}","rev":"{}"{})", operation,
                        uri.contains(k_life_posts) ? k_life_posts : k_life_profiles,

@@ -81,6 +81,14 @@ class FeedApplication {
                                  k_life_posts, texts));
     return path;
   }
+  // Of each post, by its CID.
+  std::map<std::string, bool> validity() {
+    std::map<std::string, bool> found;
+    for (const auto& row : must(sql_->query("select cid, invalid from posts"))) {
+      found[row[0]] = row[1].empty();
+    }
+    return found;
+  }
   // After the feed has added that column. restore() could not take it away again.
   void use_records() {
     consumer_->has_records = true;

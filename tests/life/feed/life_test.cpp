@@ -48,6 +48,7 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
     const bool has_history =
         kind == FeedKind::with_history || (kind == FeedKind::with_lexicon && seed % 2 == 0);
     options_.syncs_early = kind != FeedKind::busy;
+    truth_.has_types = kind == FeedKind::with_lexicon;
     options_.urls = {"http://host"};
     options_.archive = k_feed_archive;
     options_.record.threads = 1;
@@ -96,7 +97,7 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
         {"flip a bit in a note", 4, step(&FeedLife::flip_bit_in_note)},
         {"rebuild server", is_rebuilt_ ? 6U : 0U, step(&FeedLife::rebuild_server)},
         {"lose listed rows", 0, step(&FeedLife::lose_listed_rows)},
-        {"change lexicon", options_.is_app ? 14U : 0U, [this] { app_.write_lexicon(below(3)); }},
+        {"change lexicon", options_.is_app ? 14U : 0U, step(&FeedLife::change_lexicon)},
         {"add column", options_.is_app ? 2U : 0U, step(&FeedLife::add_column)},
     };
   }
@@ -371,6 +372,19 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
     note_outcome("lost archive");
   }
 
+  void change_lexicon() {
+    app_.write_lexicon(below(3));
+    if (one_in(2)) {
+      return;  // any fault may meet the check of the rows
+    }
+    const auto before = app_.validity();
+    settle();
+    for (const auto& [version, is_valid] : app_.validity()) {
+      if (before.contains(version) && before.at(version) != is_valid) {
+        note(is_valid ? "row becomes valid" : "row becomes invalid");
+      }
+    }
+  }
   void add_column() {
     options_.database.choice.columns = {"*", "record"};
     settle();
@@ -524,9 +538,10 @@ TEST(FeedLife, KeepsAHistoryTrueWithSqlite) {
 TEST(FeedLife, KeepsACopyThroughChangedLexiconsWithSqlite) {
   LifePlan plan = feed_plan("", FeedKind::with_lexicon);
   plan.seeds = 6;
-  plan.also = {"kill",         "database's gap", "restored database", "live create",
-               "other create", "live update",    "other update",      "live delete",
-               "other delete", "live hide",      "live show"};
+  plan.also = {
+      "kill",        "database's gap",    "restored database",  "live create",  "other create",
+      "live update", "other update",      "live delete",        "other delete", "live hide",
+      "live show",   "row becomes valid", "row becomes invalid"};
   run_lives(plan);
 }
 

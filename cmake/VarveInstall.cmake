@@ -98,6 +98,9 @@ install(FILES "${PROJECT_BINARY_DIR}/varve-config.cmake"
 # For varve-log.pc, which cannot have the linker options by which the CMake targets do the same.
 if(TARGET varve_log)
   varve_closure(varve_log_modules ${varve_component_log})
+  if("c" IN_LIST varve_library_modules)  # varve_version() needs no further library
+    list(APPEND varve_log_modules c)
+  endif()
   varve_objects_of(varve_log_objects ${varve_log_modules})
   separate_arguments(varve_link NATIVE_COMMAND "${CMAKE_CXX_COMPILER_ARG1} ${CMAKE_CXX_FLAGS}")
   set(varve_log_file "${PROJECT_BINARY_DIR}/src/libvarve-log.a")
@@ -105,8 +108,10 @@ if(TARGET varve_log)
     COMMAND "${CMAKE_COMMAND}" "-DOUTPUT=${varve_log_file}" "-DOBJECTS=${varve_log_objects}"
             "-DAR=${CMAKE_AR}" "-DLINK=${CMAKE_CXX_COMPILER};${varve_link}"
             -P "${PROJECT_SOURCE_DIR}/cmake/HideSymbols.cmake"
-    DEPENDS varve_log_archive "${PROJECT_SOURCE_DIR}/cmake/HideSymbols.cmake" VERBATIM)
+    DEPENDS ${varve_log_objects} "${PROJECT_SOURCE_DIR}/cmake/HideSymbols.cmake" VERBATIM)
   add_custom_target(varve_log_hidden ALL DEPENDS "${varve_log_file}")
+  list(TRANSFORM varve_log_modules PREPEND varve.)
+  add_dependencies(varve_log_hidden ${varve_log_modules})
   add_dependencies(varve varve_log_hidden)  # whoever has built only libvarve.a can install
   install(FILES "${varve_log_file}" DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT Development)
 endif()

@@ -104,6 +104,11 @@ class PkgConfig(unittest.TestCase):
                           *self.flags(packages[1]))
             self.expect_a_log_from("program")
 
+    def test_the_log_has_the_version(self):
+        self.write("main.c", "#include <varve.h>\nint main(void) { return !varve_version(); }\n")
+        self.run_here("cc", "main.c", "-o", "program", *self.flags("varve-log"))
+        self.run_here(self.directory / "program")
+
     def test_a_plugin_exports_only_its_own_function(self):
         self.write("plugin.c", APPEND)
         self.write("main.c", "int append_one(void);\n" + MAIN)

@@ -14,7 +14,9 @@ string(JOIN "|" varve_slow_tests
   "EveryFailingCall" "FlushInterruption" "ManySmallAllocations" "EqualWordsAreLinear"
   "ArenaCompaction(Live|Memory|.AChain)" "JssNextWriter" "ShowsAsCurrent" "RecordMonth"
   "RandomFill" "RemoteEconomy" "UnknownEntries/arena" "PushdownNever" "ArenaOutbox.EveryCrash"
-  "PlainLogCrashes" "^compile_fail.strict_host" "^install" "^jss.references")
+  "PlainLogCrashes" "^compile_fail.strict_host" "^install" "^jss.references"
+  "^python.engines" "^queue.restarts" "^queue.discards" "^repair.busy_backup" "^repair.cloned_backup"
+  "^feed.deployment" "ARunThatIsOvertakenNever" "UnprovenPages" "LargeRecords.Survive")
 
 # Of those, the ones that take 20 seconds or more at their default size. They start before the rest.
 string(JOIN "|" varve_slowest_tests
@@ -31,7 +33,7 @@ string(JOIN "|" varve_self_scaling_tests
   "postgres_life" "^python.(lookups|meaning|options|package|pages|queries|shortcuts)$"
   "^record.(refetch|unattended)$" "^exports.changes$" "^oracle"
   "^repair.(command|drill|nightly.*|replaced_store|service|single_damage)$"
-  "^kladde.compile_warnings$" "^compile_fail.old_standard$")
+  "^python.engines$" "^repair.busy_backup$" "^kladde.compile_warnings$" "^compile_fail.old_standard$")
 
 # These C++ tests use `scaled()` or `small_run()` of support.hpp, and get VARVE_TEST_SMALL=1.
 string(JOIN "|" varve_shrunk_tests

@@ -272,6 +272,13 @@ def tools() -> list[Part]:
             ),
             needs_shared=True,
         ),
+        tool(
+            "changes",
+            f"tests/feed/node/run {VARVE}",
+            "tests/feed/node examples/notify_likes.mjs src/database/rows",
+            4,
+            TOOL,
+        ),
         tool("site", "scripts/site", "scripts/site docs include", 0.5, PAGES),
         tool(
             "warm",
@@ -402,13 +409,14 @@ def scale() -> list[Part]:
 def install() -> list[Part]:
     scripts = {name: f"packaging {name}" for name in ("page", "git", "gcc", "sqlite")}
     scripts["products"] = "products"
+    scripts["containers"] = "containers"
     scripts["debian12"] = "platforms debian12-root-duckdb"
     scripts["debian13"] = "platforms debian13-sudo-plain"
     for name in ("deploy", "aarch64", "musl", "components", "wheels"):
         scripts[name] = f"platforms {name}"
     for compiler in ("gcc", "clang"):
         scripts[f"guest-{compiler}"] = f"guest {compiler}"
-    paths = f"tests/install scripts/packages {BUILD_FILES} {PRODUCT}"
+    paths = f"tests/install scripts/packages Dockerfile examples {BUILD_FILES} {PRODUCT}"
     return [
         part(f"install:{name}", f"tests/install/{script}", paths, None)
         for name, script in scripts.items()

@@ -25,7 +25,7 @@ TASKS = {
     "record a feed": ("docs/guide/archive.md", "varve record"),
     "query from Python": ("docs/guide/export.md", "import varve"),
     "run a task": ("docs/guide/tasks.md", "@app.task"),
-    "embed a queue": ("docs/guide/library.md", "JobStore"),
+    "embed a queue": ("docs/reference/embedded-queue.md", "JobStore"),
 }
 FORMATS = ("arena", "kladde", "tay", "jss")
 SOURCE_FOLDERS = ("bench", "bindings", "cmake", "docs", "examples", "fuzz", "include", "scripts",

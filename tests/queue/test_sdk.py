@@ -120,7 +120,7 @@ class Sdk(Served):
         self.await_log("ZeroDivisionError")
 
     def test_the_example_of_the_manual(self):
-        program = pages.block("docs/guide/engines.md", "Use Tay's SDK", "python")
+        program = pages.block("docs/reference/engines.md", "Use Tay's SDK", "python")
         output = subprocess.check_output([sys.executable, "-c", program], cwd=self.directory,
                                          timeout=PATIENCE_S)
         self.assertEqual(output, b"42\n")

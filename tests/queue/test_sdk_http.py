@@ -24,7 +24,7 @@ except ImportError:
     print("skipped: tay-client is not installed")
     sys.exit(77)
 
-GUIDE = "docs/guide/engines.md"
+GUIDE = "docs/reference/engines.md"
 NGINX = shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin")
 NGINX_FRAME = """daemon off; master_process off; error_log {home}/errors; pid {home}/pid;
 events {{}}

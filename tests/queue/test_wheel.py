@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""The wheel without compiled code, built and installed as docs/guide/start.md says."""
+"""The wheel without compiled code, built and installed as docs/reference/installation.md says."""
 import importlib.util
 import pathlib
 import shutil
@@ -51,7 +51,8 @@ class Wheel(Served):
             shutil.copy(ROOT / name, clone)
         subprocess.run([sys.executable, "-m", "venv", venv], check=True)
         self.environment = {"PATH": str(venv / "bin"), "PIP_NO_INDEX": "1", "PIP_NO_CACHE_DIR": "1"}
-        commands = pages.block("docs/guide/start.md", "A wheel for producers and workers", "sh")
+        commands = pages.block("docs/reference/installation.md",
+                               "A wheel for producers and workers", "sh")
         subprocess.run(["/bin/sh", "-ec", commands], cwd=clone, env=self.environment, check=True,
                        stdout=subprocess.DEVNULL)
         (wheel,) = (clone / "build/tasks-wheel").iterdir()

@@ -156,7 +156,7 @@ class JobStore(Schedules):
     `create=True` makes a new store of `format_version` 1 or 2 in a directory that must not exist,
     unless `exist_ok=True`; see `open_or_create`.
     Only a Store v2 removes ended jobs, once they are older than its `retention`. The other options
-    are those of the C++ JobStoreOptions; see docs/guide/library.md."""
+    are those of the C++ JobStoreOptions; see docs/reference/embedded-queue.md."""
 
     def __init__(self, path: str | bytes | os.PathLike[str], *, create: bool = False,
                  format_version: int = 1,

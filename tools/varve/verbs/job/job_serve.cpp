@@ -93,7 +93,7 @@ Result<gateway::Endpoint> http_endpoint(const std::string& text) {
     return usage_error(
         "--http listens only on loopback, because the protocol has no passwords; for other "
         "machines, give it a socket and let nginx check their certificates "
-        "(docs/guide/engines.md)");
+        "(docs/reference/engines.md)");
   }
   // A name could resolve to any address.
   return gateway::Endpoint{

@@ -90,7 +90,7 @@ const Registration k_convert({
     .options = {{"output", "PATH", "the new store", 'o'}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_convert,
-    .page = "docs/guide/engines.md",
+    .page = "docs/reference/engines.md",
 });
 
 }  // namespace

@@ -193,8 +193,9 @@ class LogOperator {
         ways.push_back({"recover", "--keep-valid-prefix", k_log});
       }
     }
-    // Where `verify` names the repair, this operator does it by hand.
-    if (verified.advised("repair", {k_log}) ||
+    // Where `verify` names the repair, this operator does it by hand. A finding may name it
+    // only for the case that the log is damaged too.
+    if ((verified.advised("repair", {k_log}) && verified.says("least harmful repair")) ||
         (verified.says("early-end") && verified.advised("repair", {})) ||
         (verified.says("manifest-missing") && verified.says("rebuilds it"))) {
       const bool recovers = verified.exit_code == 1 && !verified.says("recovery-refused");

@@ -44,7 +44,6 @@ shows known failure: lost refetch with its note
 49 repair
 50 repair
 51 record
-52 record
 53 recover
 54 record
 55 record

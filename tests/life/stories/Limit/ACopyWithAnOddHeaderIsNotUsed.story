@@ -30,6 +30,7 @@ shows limit: two mishaps
 49 outage
 51 refetch
 52 record
+53 backup: good backup
 55 compact
 56 recover: emptied file in seg_0000000002.idx
 58 outage

@@ -5,10 +5,10 @@ shows limit: two mishaps
 0 backup: good backup
 1 record
 2 crash: power failure
-3 record
+3 get
 4 seal
 5 record
-6 outage
+6 get
 7 harm
 8 harm: flipped bit in seg_0000000000.jss
 9 seal

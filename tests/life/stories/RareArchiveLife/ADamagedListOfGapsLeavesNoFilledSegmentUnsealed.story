@@ -55,7 +55,7 @@ shows repair by fill
 57 outage
 58 record
 59 export
-61 harm
+61 harm: flipped bit in seg_0000000000.jss
 62 record
 63 new table
 64 export
@@ -68,10 +68,10 @@ shows repair by fill
 71 crash: power failure
 72 seal
 73 record
-74 harm
+74 harm: shortened file in varve-compaction.json
 75 new table
 76 export
-77 harm: emptied file in varve-compaction.json
+77 harm
 78 refetch
 79 record
 80 seal
@@ -79,7 +79,7 @@ shows repair by fill
 82 export
 83 export
 86 seal
-87 repair
+87 repair: repair by salvage; harmful repair
 88 record
 89 record
 90 export

@@ -54,6 +54,7 @@ shows filled column
 54 record
 55 harm: emptied file in varve-gaps.jsonl
 56 repair
+57 record
 59 harm: shortened file in seg_0000000002.jss
 60 harm: zeroed sector in seg_0000000003.jss
 61 get

@@ -22,11 +22,11 @@ operator repair
 24 record
 25 seal
 26 record
-27 backup: good backup
+27 backup: failed backup
 60 outage
 61 restore: restored
 62 harm: emptied file in seg_0000000001.jss
 63 backup: failed backup
 68 record
-69 repair: repair by salvage; harmful repair
+69 repair
 finish

@@ -87,7 +87,7 @@ shows guarded reconcile
 87 recover: salvage with a backup
 88 record
 89 dataset
-92 record: flipped bit in seg_0000000005.idx
+92 record: flipped bit in seg_0000000001.idx
 93 seal
 94 follow
 95 record

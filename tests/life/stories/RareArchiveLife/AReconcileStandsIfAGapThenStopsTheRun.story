@@ -48,7 +48,7 @@ shows reconcile
 45 export
 46 crash: power failure
 48 export
-49 repair: repair by recover; harmful repair
+49 repair: consent to unproven data; repair by fill; harmful repair
 51 restore: restored
 52 new column
 53 record

@@ -37,7 +37,7 @@ shows retention
 33 record
 34 outage
 36 harm: flipped bit in seg_0000000004.jss
-37 recover: repair by salvage; harmless repair
+37 recover: repair by salvage; harmful repair
 38 outage
 39 follow
 40 export

@@ -114,7 +114,7 @@ shows shortened file
 115 record
 116 repair: repair by salvage; harmful repair
 117 harm: shortened file in seg_0000000005.jss
-118 repair: repair by salvage; harmless repair
+118 repair: repair by salvage; harmful repair
 119 outage
 120 reconcile
 121 compact

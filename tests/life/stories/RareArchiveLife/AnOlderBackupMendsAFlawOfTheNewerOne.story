@@ -18,11 +18,11 @@ shows repair by fill
 16 record
 17 record
 18 follow
-19 backup: good backup
+19 backup: failed backup
 20 seal
 21 reconcile
 22 get
-23 repair
+23 repair: repair by salvage; harmful repair
 24 record
 25 seal
 27 new table
@@ -30,7 +30,7 @@ shows repair by fill
 29 record: kill
 30 outage
 32 refetch
-33 harm: flipped bit in seg_0000000002.jss
+33 harm: flipped bit in seg_0000000001.jss
 34 record
 35 record
 36 refetch
@@ -39,7 +39,7 @@ shows repair by fill
 39 record
 40 refetch
 41 harm: missing file in varve-gaps.jsonl
-42 harm: overwritten sector in seg_0000000000.jss; kill
+42 harm: overwritten sector in varve-record.json
 43 seal
 44 seal
 45 export
@@ -56,7 +56,7 @@ shows repair by fill
 56 outage
 57 record
 58 export
-59 harm: overwritten sector in varve-gaps.jsonl
+59 harm: overwritten sector in seg_0000000002.jss
 60 new table
 61 seal
 62 refetch
@@ -65,9 +65,9 @@ shows repair by fill
 66 crash: power failure
 67 refetch
 68 export
-69 recover
+69 recover: repair by salvage; harmful repair
 70 record
-72 harm: flipped bit in varve-gaps.jsonl
+72 harm: flipped bit in varve-record.json
 73 export
 74 follow
 75 restore: restored
@@ -97,7 +97,7 @@ shows repair by fill
 99 follow
 100 outage
 101 export
-102 crash: kill
+102 crash: power failure
 103 new column
 104 record
 105 get

@@ -76,15 +76,15 @@ operator repair
 79 seal
 80 refetch
 81 restore: restored
-82 export: missing file in seg_0000000001.idx
+82 export: missing file in seg_0000000002.idx
 83 export
 84 record
-85 harm: emptied file in varve-record.json
+85 harm: emptied file in seg_0000000007.jss
 86 follow
 87 outage
 88 export
 89 dataset
-90 recover: repair by fill; harmless repair
+90 recover: consent to unproven data; repair by fill; harmful repair
 91 record
 92 seal
 93 export

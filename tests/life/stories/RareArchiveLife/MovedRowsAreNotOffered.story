@@ -36,12 +36,12 @@ shows repair by fill
 32 repair: repair by fill; harmless repair
 33 record
 34 harm: zeroed sector in seg_0000000004.jss
-35 backup: good backup
+35 backup: failed backup
 36 compact
 37 record
 38 record
-39 harm: emptied file in varve-compaction.json
-40 repair
+39 harm: emptied file in seg_0000000001.jss
+40 repair: repair by fill; harmful repair
 43 compact
 44 record
 45 seal
@@ -66,7 +66,7 @@ shows repair by fill
 66 record
 67 record
 68 record
-69 harm: zeroed sector in seg_0000000008.jss
+69 harm: zeroed sector in seg_0000000005.jss
 70 repair: repair by salvage; harmful repair
 71 record
 72 crash: power failure
@@ -75,9 +75,9 @@ shows repair by fill
 75 recover
 76 record
 77 record
-78 harm: emptied file in seg_0000000004.jss
+78 harm
 79 compact
-80 repair: repair by salvage; harmful repair
+80 repair
 82 outage
 83 record
 84 get

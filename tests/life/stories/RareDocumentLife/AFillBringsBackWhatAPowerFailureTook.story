@@ -10,4 +10,4 @@ operator repair
 130 backup: backup verified
 133 crash: power failure
 134 harm: zeroed sector in shop
-finish: repair by fill; harmless repair
+finish: repair by fill; harmful repair

@@ -76,9 +76,9 @@ shows advised --skip-unreadable
 79 change
 80 sync
 82 disk
-84 backup: backup verified
+84 backup
 85 inspect
-86 backup: backup verified
+86 backup
 87 transaction
 88 change
 89 refresh
@@ -92,7 +92,7 @@ shows advised --skip-unreadable
 97 change
 98 purge
 99 harm: flipped bit in shop
-100 backup: backup verified
+100 backup
 101 repair
 102 disk
 103 change

@@ -49,7 +49,7 @@ operator repair
 33 repair: repair by salvage; harmful repair; salvage with new numbers
 34 drop
 35 drop
-36 backup: copy
+36 backup
 37 append
 38 close
 39 backup

@@ -23,5 +23,5 @@ operator repair
 103 end a run
 104 cancel
 105 enqueue
-106 backup: good backup
+106 backup
 finish

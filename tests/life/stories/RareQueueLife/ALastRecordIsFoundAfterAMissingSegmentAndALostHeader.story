@@ -54,8 +54,8 @@ shows repair by salvage
 49 end a run
 50 harm: overwritten sector in 00000000000000000001.tay
 51 time passes
-52 operator: repair by fill; harmless repair
-53 harm: overwritten sector in 00000000000000000001.tay
+52 operator: repair by salvage; harmful repair
+53 harm: overwritten sector in 00000000000000000002.tay
 54 compact: compaction
 55 end a run
 56 stop
@@ -130,7 +130,7 @@ shows repair by salvage
 125 harm: zeroed sector in 00000000000000000001.tay
 126 end a run
 127 end a run
-128 operator: kill; interrupted repair; repair by salvage; harmful repair; repair by salvage; harmful repair
+128 operator: kill; interrupted repair; repair by fill; harmful repair; repair by fill; harmful repair; jobs recovered
 129 end a run
 130 end a run
 131 end a run

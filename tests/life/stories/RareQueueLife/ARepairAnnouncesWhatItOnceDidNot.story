@@ -126,12 +126,12 @@ shows salvage
 121 time passes
 122 enqueue
 123 policy
-124 backup: pruning
+124 backup
 125 retry
 126 time passes
 127 end a run
 128 hours pass
-129 operator
+129 operator: complete fill; salvage
 130 end a run
 131 end a run
 132 operator: restore
@@ -171,7 +171,7 @@ shows salvage
 166 policy
 167 stop
 168 time passes
-169 operator: salvage --skip-unreadable; salvage --hold; salvage; kill; interrupted repair
+169 operator: salvage --skip-unreadable; salvage --hold; salvage --renumber; salvage; kill; interrupted repair
 170 operator
 171 release held jobs
 172 end a run
@@ -202,7 +202,7 @@ shows salvage
 197 disk
 198 retry
 199 cancel
-finish: salvage --renumber; salvage
+finish: salvage
 
 life queue
 seed 1276
@@ -922,7 +922,7 @@ shows salvage
 93 end a run
 94 backup
 95 time passes
-96 operator: salvage --renumber; salvage; repair on a full disk
+96 operator: salvage --fill-unproven; salvage --hold; salvage; repair on a full disk
 97 enqueue
 98 harm: emptied file in .varve-errors
 99 end a run
@@ -940,9 +940,9 @@ shows salvage
 111 release held jobs
 112 enqueue
 113 end a run
-114 harm: overwritten sector in 00000000000000000003.tay
+114 harm: overwritten sector in 00000000000000000001.tay
 115 harm
-116 operator: salvage --hold; salvage
+116 operator: complete fill; salvage
 117 backup: pruning
 118 end a run
 119 operator
@@ -958,10 +958,10 @@ shows salvage
 129 end a run
 130 end a run
 131 enqueue
-132 harm: missing file in 00000000000000000001.tay
+132 harm
 133 release held jobs
 134 disk
-135 operator: salvage --hold; salvage; repair on a full disk; jobs recovered
+135 operator
 136 end a run
 137 time passes
 138 disk

@@ -147,15 +147,15 @@ shows jobs recovered
 142 enqueue
 143 enqueue
 144 end a run
-145 crash: failed compaction; power failure
+145 crash: compaction; power failure
 146 cancel
-147 crash
+147 crash: power failure
 148 enqueue
 149 end a run
-150 crash
-151 backup
+150 crash: power failure
+151 backup: pruning
 152 retry
-153 operator: power failure; interrupted repair; repair by salvage; harmful repair; repair by salvage; harmful repair
+153 operator
 154 release held jobs
 155 enqueue
 156 end a run
@@ -172,7 +172,7 @@ shows jobs recovered
 167 enqueue
 168 harm: missing file in 00000000000000000001.tay
 169 retry
-170 operator: repair by fill; harmful repair
+170 operator: repair by fill; harmless repair
 171 harm: unreadable sector in 00000000000000000001.tay
 172 operator: repair by salvage; harmful repair
 173 operator

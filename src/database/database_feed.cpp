@@ -206,7 +206,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     VARVE_TRY(session_.begin(stored_, reached_));
     VARVE_TRY(session_.writer.apply(pending_));
     if (ArchiveKeeper* const keeper = run_.options.keeper) {
-      VARVE_TRY(report_deactivated_writers(session_.database, run_.layout, pending_, *keeper));
+      VARVE_TRY(deactivated_writers_.report(pending_, *keeper));
     }
     VARVE_TRY(lacking_histories_.write(session_.gaps));
     VARVE_TRY(complete_stored_rows());
@@ -312,6 +312,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   MissedTimes* const missed_ = session_.missed ? &*session_.missed : nullptr;
   IndexBuilder indexes_{session_};
   LackingHistories lacking_histories_{session_.database, run_.layout, run_.options.keeper};
+  DeactivatedWriters deactivated_writers_{session_.database, run_.layout};
   State state_ = State::following;
   Error reason_;  // why it left the state `following`
   model::Cursor stored_;

@@ -64,6 +64,23 @@ class DeactivatedWriter(App):
         self.ada.put(NOTE, "new", {"text": "new"})
         wait_until(lambda: self.shown() == ["new", "old"])
 
+    def test_a_busy_feed_finds_stored_and_new_deactivations(self):
+        bob, busy = self.account("bob"), self.account("busy")
+        self.feed()
+        self.ada.announce("deactivated")
+        self.feed()
+        self.follow()
+        with self.network.lock, self.network.unseen() as burst:
+            for number in range(3000):
+                busy.put(NOTE, "busy", {"text": str(number)})
+        self.network.events.extend(burst)
+        wait_until(lambda: "2999" in self.shown())
+        bob.announce("deactivated")
+        wait_until(lambda: self.shown() == ["2999"])
+        for account in self.ada, bob:
+            account.put(NOTE, "new", {"text": "new"})
+        wait_until(lambda: self.shown() == ["2999", "bob", "new", "new", "old"])
+
     def test_a_feed_that_may_not_ask_warns(self):
         self.words = lambda: ["--lexicon", self.lexicons, "--prefix", "plain_",
                               "--archive", self.directory / "plain"]

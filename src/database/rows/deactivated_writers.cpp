@@ -7,9 +7,20 @@
 #include <string>
 #include <string_view>
 
+#include "base/checksum.hpp"
+
 namespace varve::database {
 
 namespace {
+
+constexpr std::string_view k_deactivated = "deactivated";
+constexpr std::size_t k_min_busy_batch = 500;
+// 2 MiB. With a million deactivated accounts, it rules out 94 % of the writers.
+constexpr std::size_t k_filter_bits = std::size_t{1} << 24;
+
+std::size_t filter_bit(std::string_view did) {
+  return base::xxh3_64(base::as_bytes(did)) % k_filter_bits;
+}
 
 // Empty unless the change is a write.
 std::string_view writer_of(const PendingChanges::Arrival& arrival) {
@@ -20,22 +31,45 @@ std::string_view writer_of(const PendingChanges::Arrival& arrival) {
 
 }  // namespace
 
-Result<void> report_deactivated_writers(Database& database, const DatabaseLayout& layout,
-                                        const PendingChanges& changes, ArchiveKeeper& keeper) {
+std::string DeactivatedWriters::select() const {
+  return fmt::format("select did from {} where hidden and status = '{}'", layout_.own("accounts"),
+                     k_deactivated);
+}
+
+Result<void> DeactivatedWriters::update_filter(const PendingChanges& changes) {
+  if (!is_filter_complete_ && changes.count >= k_min_busy_batch) {
+    filter_.resize(k_filter_bits);
+    // It costs about as much as the lookups of this batch.
+    VARVE_ASSIGN(const auto page, database_.run(fmt::format("{} and did > $1 order by did limit {}",
+                                                            select(), changes.count),
+                                                {last_read_}));
+    for (const std::string& did : page) {
+      filter_[filter_bit(did)] = true;
+      last_read_ = did;
+    }
+    is_filter_complete_ = page.size() < changes.count;
+  }
+  for (const auto& [did, account] : changes.accounts) {
+    if (!filter_.empty() && account.status == k_deactivated) {
+      filter_[filter_bit(did)] = true;
+    }
+  }
+  return {};
+}
+
+Result<void> DeactivatedWriters::report(const PendingChanges& changes, ArchiveKeeper& keeper) {
+  VARVE_TRY(update_filter(changes));
   Database::Texts dids;
-  dids.reserve(changes.arrivals.size());
-  std::string scratch;
   for (const PendingChanges::Arrival& arrival : changes.arrivals) {
     const std::string_view did = writer_of(arrival);
-    if (!did.empty() && (dids.empty() || dids.back() != did)) {
+    const bool is_ruled_out = did.empty() || (is_filter_complete_ && !filter_[filter_bit(did)]);
+    if (!is_ruled_out) {
+      std::string scratch;
       dids.emplace_back(stored_key(did, scratch));
     }
   }
-  VARVE_ASSIGN(dids,
-               database.for_keys(fmt::format("select did from {} where did {} and hidden and "
-                                             "status = 'deactivated'",
-                                             layout.own("accounts"), database.dialect().is_key),
-                                 dids));
+  VARVE_ASSIGN(dids, database_.for_keys(
+                         fmt::format("{} and did {}", select(), database_.dialect().is_key), dids));
   if (dids.empty()) {
     return {};
   }

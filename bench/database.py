@@ -262,7 +262,8 @@ def measure(report: Report, name: str, feed: pathlib.Path, server: Any, rounds: 
 
 
 def measure_changes(report: Report, arguments: argparse.Namespace) -> None:
-    with contextlib.closing(DATABASES["Server"]("")) as server:
+    # A vacuum of one contender's tables would count for whichever runs when it ends.
+    with contextlib.closing(DATABASES["Server"]("-c autovacuum=off")) as server:
         for place in (
             Place("SQLite", DATABASES["Sqlite"], lambda: processor_seconds(None)),
             Place("PostgreSQL", lambda _: server.database(), lambda: processor_seconds(server)),

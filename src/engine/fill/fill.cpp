@@ -211,8 +211,10 @@ Result<void> FilledStore::fill_from(const std::string& copy, Accept accept) {
       return {};
     }
     VARVE_ASSIGN(progress, std::move(filled));
-    progress = progress &&
-               (accept == Accept::unproven || !survey_.faults.empty() || !loses_nothing(survey_));
+    // A document whose header is back can look clean, although damage has ended its journal early.
+    progress =
+        progress && (accept == Accept::unproven || format_.descriptor().repair.counts_entries ||
+                     !survey_.faults.empty() || !loses_nothing(survey_));
   }
   return {};
 }

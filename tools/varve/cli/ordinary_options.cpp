@@ -46,7 +46,8 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
      "refetch since metrics limit catch-up api-key-file"},
     {"recover",
      "dry-run rewind-consumer remove-consumer keep-valid-prefix discard-frames-behind-end json"},
-    {"repair", "backups yes discard-newer accept-unproven list dry-run json passphrase-file"},
+    {"repair",
+     "backups restore yes discard-newer accept-unproven list dry-run json passphrase-file"},
     {"salvage",
      "replace fill-from output list hold renumber drop-damaged fill-unproven skip-unreadable "
      "max-loss dry-run json passphrase-file"},

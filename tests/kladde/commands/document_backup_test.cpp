@@ -142,7 +142,7 @@ TEST_F(AgedDocument, NoRecommendedWayGivesAKeyAValueThatItNeverHad) {
     unrepaired += found ? 0 : 1;
     EXPECT_TRUE(!found || has_only_own_values(*found));
     const std::vector<Consequence> said = salvage({}).report.consequences;
-    if (model::has_effect(said, model::Effect::values_outdated)) {
+    if (model::has_effect(said, "values_outdated")) {
       ++outdated;
       EXPECT_EQ(std::ranges::count(said, "values_may_be_wrong", &Consequence::code), 1);
       EXPECT_TRUE(model::facts_of(said).may_invent);

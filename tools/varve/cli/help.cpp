@@ -163,7 +163,8 @@ std::vector<HelpSection> help_sections() {
 
 std::string program_description() {
   return "Varve keeps a Bluesky feed, a job queue, a log or a document in ordinary files, without "
-         "a database server. VERB is one of the commands below; most "
+         "a database server. Varve verifies, backs up and repairs all of these stores. "
+         "VERB is one of the commands below; most "
          "of them work on every kind of store. A STORE is a file or a directory, whose format is "
          "detected from its content. Commands that read a store never modify or lock it.";
 }

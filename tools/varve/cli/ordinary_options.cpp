@@ -27,7 +27,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
      "output table follow columns since until number numbers containing lexicon metrics "
      "partition-by resume face to url create force"},
     {"feed",
-     "output app table lexicon columns containing prefix did-file archive keep compact-every "
+     "output app table lexicon columns containing prefix did-file archive keep "
      "collection narrow from history changes catch-up metrics api-key-file"},
     {"follow",
      "from cursor-file table columns numbers payload did collection kind active-only limit "

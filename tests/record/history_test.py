@@ -130,6 +130,8 @@ class Histories(Network):
         write(self.source, [row(1, -902, 1100, "delete"), row(0, 1101)])
         recorder.wait_for("fetched the history")
         wait_until(lambda: varve("cat", self.copy).stdout.count("create_resync") >= 2)
+        # The history can end before the two events arrive.
+        wait_until(lambda: len(log(self.copy, "--did", did(0))) == 5)
         recorder.stop(signal.SIGKILL)
         self.assertEqual(len(log(self.copy, "--did", did(1), "--kind", "identity")), 1)
         self.assertEqual(log(self.copy, "--did", did(1), "--kind", "create"), [])

@@ -7,6 +7,7 @@
 
 #include "model/effect.hpp"
 #include "tests/repair/fill_stores.hpp"
+#include "tests/support.hpp"
 #include "varve/kladde_document.hpp"
 #include "varve/repair.hpp"
 

@@ -70,12 +70,15 @@ Result<std::optional<IntactPage>> intact_page(model::FileWindow& file, std::uint
 // Who names each page, in the store's address table.
 struct PageNames {
   std::map<std::uint64_t, std::uint64_t> oldest;  // the epoch of the oldest table page that does
+  std::map<std::uint64_t, std::uint64_t> parent;  // that of the one that has it as a child
   std::set<std::uint64_t> anew;                   // by a table page that the copy lacks
   bool complete = true;
 
   bool show_unchanged(std::uint64_t number, const IntactPage& page) const {
-    const auto named = oldest.find(number);
-    return named != oldest.end() && page.epoch <= named->second && !anew.contains(number) &&
+    // An older table page may have a dead statement from the time when this one had data.
+    const auto& epochs = page.kind == k_kind_table ? parent : oldest;
+    const auto named = epochs.find(number);
+    return named != epochs.end() && page.epoch <= named->second && !anew.contains(number) &&
            (complete || page.kind == k_kind_table);
   }
 };
@@ -108,6 +111,7 @@ Result<PageNames> find_page_names(model::FileWindow& store, model::FileWindow& c
     auto child = decoder.next_child();
     for (; child && *child; child = decoder.next_child()) {
       note(**child);
+      out.parent.emplace(**child, table->epoch);
       waiting.push_back(**child);
     }
     auto statement = decoder.next_statement();

@@ -154,12 +154,15 @@ TEST_F(AgedDocument, NoRecommendedWayGivesAKeyAValueThatItNeverHad) {
 
 TEST_F(AgedDocument, TheRecommendedWayLosesNoMoreThanARestore) {
   add_keys_in_sessions(4);
-  lose_each_page([&] {
+  const auto check = [&] {
     const auto found = after_recommended({{"fill-from", "/backups"}});
     ASSERT_TRUE(found);
     EXPECT_TRUE(has_only_own_values(*found));
     EXPECT_LE(differences(*found), 4U);
-  });
+  };
+  lose_each_page(check);
+  must(must(Document<Addresses>::open(files_, "/d")).purge());  // the backup now lacks every page
+  lose_each_page(check);
   EXPECT_GT(restores_, 0);
 }
 

@@ -231,7 +231,12 @@ TEST_F(DocumentRepair, ARestoreNamesTheChangesThatItGivesUp) {
   for (const auto& [first, end] : tables.runs()) {
     for (std::uint64_t page = first; page < end; ++page) {
       zero(page * k_page_bytes);
-      const RepairReport plan = must(repair("/d", request));
+      RepairReport plan = must(repair("/d", request));
+      if (counts(plan.consequences).contains("unproven_pages")) {  // a user may prefer the restore
+        RepairRequest restore{.restore = "/b", .dry_run = true};
+        restore.files = &files;
+        plan = must(repair("/d", restore));
+      }
       must(files.rot("/d", 0, intact));
       if (plan.method != RepairMethod::restore) {
         continue;
@@ -369,14 +374,16 @@ TEST_F(RepairedAccounts, TheBackupNamesTheKeysThatAreLost) {
   change(0, 400);
   back_up();
   // After several flushes, neither the journal nor the older header can rebuild the map's page.
-  change(400, 410);
-  change(410, 420);
-  const Paths changed = change(420, 430);
+  Paths changed = change(400, 410);
+  must(add(0, 100).close());  // a restore would undo more than the salvage loses
+  changed.merge(change(410, 420));
+  changed.merge(change(420, 430));
   Paths named;
   for (const Consequence& lost : for_each_page("unnamed_entries_lost")) {
     named.merge(paths_of(lost));
   }
-  EXPECT_THAT(named, ::testing::Contains(::testing::AnyOfArray(changed)));
+  EXPECT_FALSE(named.empty());
+  EXPECT_THAT(named, ::testing::IsSubsetOf(changed));
 }
 
 TEST_F(DocumentRepair, OnAFullDiskALostHeaderIsSavedBeforeTheFirstChange) {

@@ -62,7 +62,8 @@ if(VARVE_THREADED_TESTS_ONLY AND TARGET varve_tool)
   varve_test_program(test_races
     base/pipeline_test.cpp io/group_commit_test.cpp store/row_stream_test.cpp
     store/view_pool_test.cpp arena/write/compaction_live_test.cpp
-    arena/write/plain_log_live_test.cpp kladde/read/ahead_test.cpp
+    arena/write/plain_log_live_test.cpp arena/write/plain_log_sync_test.cpp
+    kladde/read/ahead_test.cpp
     tay/queue/live_compaction_test.cpp
     tay/queue/job_store_test.cpp serve/stream_live_test.cpp cli/append_pipeline_test.cpp
     cli/fake_format.cpp process/exports_test.cpp process/failing_allocations.cpp)

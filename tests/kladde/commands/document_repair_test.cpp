@@ -233,7 +233,8 @@ TEST_F(DocumentRepair, ARestoreNamesTheChangesThatItGivesUp) {
       zero(page * k_page_bytes);
       RepairReport plan = must(repair("/d", request));
       if (counts(plan.consequences).contains("unproven_pages")) {  // a user may prefer the restore
-        RepairRequest restore{.restore = "/b", .dry_run = true};
+        RepairRequest restore{.restore = "/b"};
+        restore.dry_run = true;
         restore.files = &files;
         plan = must(repair("/d", restore));
       }

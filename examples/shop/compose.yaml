@@ -23,6 +23,7 @@ services:
   worker:
     <<: *application
     command: python -m varve.tasks shop --processes 4 --status-file /tmp/status
+    init: true  # or the programs of killed jobs stay as zombies
     stop_grace_period: 10m  # longer than your longest job
     healthcheck: {test: grep -qx ok /tmp/status}
   web:

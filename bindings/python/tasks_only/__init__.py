@@ -8,7 +8,7 @@ _FULL_WHEEL_NAMES = "@NAMES@"
 
 
 def version() -> str:
-    """The version of the package, such as "0.3.0"."""
+    """The version of the package, as MAJOR.MINOR.PATCH."""
     return __version__
 
 

@@ -46,7 +46,7 @@ for _name, _default in {"code": "io", "exit_code": 70, "path": "", "offset": 0, 
 
 
 def version():
-    """The version of the library, such as "0.3.0"."""
+    """The version of the library, as MAJOR.MINOR.PATCH."""
     return _varve.version()
 
 

@@ -48,6 +48,7 @@ def wrong_versions(packages, root):
     """The program, the packages and the SONAME must have the version of the Python package."""
     project = pathlib.Path(__file__).parents[2] / "pyproject.toml"
     version = tomllib.loads(project.read_text(encoding="utf-8"))["project"]["version"]
+    version = version.partition("+")[0]  # only the wheels have a local label
     if run(root / "usr/bin/varve", "--version").split()[:2] != ["varve", version]:
         yield f"the program's version is not {version}"
     for name, path in packages.items():

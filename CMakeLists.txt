@@ -10,7 +10,7 @@ if(SKBUILD AND "$ENV{CXX}" MATCHES "^([^ ]+)( -pthread)?$")
     set(ENV{CXX} c++)
   endif()
 endif()
-project(varve VERSION 0.8.0 LANGUAGES C CXX
+project(varve VERSION 0.9.0 LANGUAGES C CXX
         DESCRIPTION "Append-only stores: verify, read, recover and write four on-disk formats")
 
 option(VARVE_BUILD_SHARED "Also build the shared library" OFF)

@@ -224,9 +224,12 @@ Result<void> DatabaseLoad::replay(Predicate wanted, bool with_ends,
     wanted.terms.insert(wanted.terms.end(), {{"kind", "delete"}, {"kind", "sync"}});
   }
   PendingChanges pending;
-  const auto add = [&](const model::Change& change, const store::FeedRow& row) {
+  const auto add = [&](const model::Change& change, const store::FeedRow& row) -> Result<void> {
     pending.add(change, row);
-    return pending.is_full() ? write(std::exchange(pending, {})) : Result<void>();
+    if (pending.is_full()) {
+      VARVE_TRY(write(std::exchange(pending, {})));
+    }
+    return {};
   };
   VARVE_TRY(session.run.feed.replay(snapshot, std::move(wanted), add, findings));
   return write(pending);

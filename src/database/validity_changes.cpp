@@ -51,9 +51,12 @@ Result<std::int64_t> count_outdated_rows(const DatabaseLoad& loaded, std::size_t
     pending = {};
     return {};
   };
-  const auto add = [&](const model::Change& change, const store::FeedRow& row) {
+  const auto add = [&](const model::Change& change, const store::FeedRow& row) -> Result<void> {
     pending.add(change, row);
-    return pending.is_full() ? enter_pending() : Result<void>();
+    if (pending.is_full()) {
+      VARVE_TRY(enter_pending());
+    }
+    return {};
   };
   Predicate later = loaded.rows;
   later.seq_first = *loaded.rows.seq_last + 1;

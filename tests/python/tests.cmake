@@ -4,12 +4,11 @@ if(TARGET varve_tool)
   set_tests_properties(python.prompt PROPERTIES TIMEOUT 600
     ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
   if(VARVE_BUILD_PYTHON)
-    foreach(name engines meaning lookups numbers open_log pages shortcuts)
+    foreach(name engines identifiers meaning lookups numbers open_log pages scratch shortcuts)
       add_test(NAME python.${name}
                COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/test_${name}.py")
+      set_tests_properties(python.${name} PROPERTIES ENVIRONMENT
+        "PYTHONPATH=${PROJECT_BINARY_DIR}/bindings/python;VARVE=$<TARGET_FILE:varve_tool>")
     endforeach()
-    set_tests_properties(python.meaning python.lookups python.numbers python.open_log python.pages
-      python.shortcuts python.engines PROPERTIES ENVIRONMENT
-      "PYTHONPATH=${PROJECT_BINARY_DIR}/bindings/python;VARVE=$<TARGET_FILE:varve_tool>")
   endif()
 endif()

@@ -302,7 +302,7 @@ const Registration k_export({
         "--partition-by writes a directory of Parquet files; repeating the command adds the new "
         "rows.\n\n"
         "--follow keeps tables of a SQLite or PostgreSQL database current with a jss archive, "
-        "until it is stopped. It stops before damage or a gap (docs/reference/feed.md).\n\n"
+        "until it is stopped. It stops before damage or a gap (docs/reference/superseded.md).\n\n"
         "Damage does not stop an export of the log: every intact row is written, each gap is "
         "reported on stderr, and the exit code is 2. The state, and a live table such as `posts`, "
         "then need --partial. A dataset, a ClickHouse load and --resume stop before a "

@@ -79,7 +79,7 @@ const Registration k_restore({
                  "BACKUP is a directory of `backup --into`; take its newest good backup"}},
     .shared = k_json_option | k_dry_run_option | k_read_progress,
     .run = run_restore,
-    .page = "docs/guide/backup.md",
+    .page = "docs/reference/superseded.md",
 });
 
 }  // namespace

@@ -414,7 +414,7 @@ const Registration k_salvage({
     .shared = k_json_option | k_open_options | k_findings_option | k_dry_run_option |
               k_read_progress,
     .run = run_salvage,
-    .page = "docs/reference/repair.md",
+    .page = "docs/reference/superseded.md",
 });
 
 }  // namespace

@@ -345,7 +345,8 @@ def repair(path, backups=None, *, yes=False, discard_newer=False, accept_unprove
     varve.repair/1.
 
     `restore` names a backup to return to, whatever the store is like. That gives up all that is
-    newer, and needs `yes`."""
+    newer, and needs `yes`. `jobs_from` names a backup whose jobs a rolled-back queue has lost. With
+    `yes`, they are added, and those that have not ended are held."""
     if restore is not None and not os.fspath(restore):
         raise ValueError("restore is an empty path; pass None to let the repair choose")
     if backups is not None and not os.fspath(backups):  # as from a variable that is not set

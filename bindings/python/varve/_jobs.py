@@ -134,7 +134,7 @@ class Schedules(abc.ABC):
         """Store v2: makes or replaces a schedule, which inserts a job at each time of the `cron`
         expression in `timezone`, or once in `every`. Declaring the same schedule again changes
         nothing, unless `start_at` is another fixed time.
-        See docs/guide/tasks.md for `catch_up` and `overlap`."""
+        See docs/reference/embedded-queue.md for `catch_up` and `overlap`."""
         if every is not None and not isinstance(every, datetime.timedelta):
             raise TypeError("every must be a timedelta")
         args = _arguments(args)

@@ -167,6 +167,15 @@ class Tasks(Application):
         self.assertEqual((queue.jobs[0].result, handle.result()), (1, 1))
         self.assertFalse(os.path.exists("jobs"))
 
+    def test_memory_warns_of_too_many_values(self):
+        with self.shop.app.testing(eager=False) as queue:
+            with self.assertNoLogs("varve.tasks", "WARNING"):
+                self.shop.echo.enqueue([0] * 99_000)
+            with self.assertLogs("varve.tasks", "WARNING") as logged:
+                self.shop.echo.enqueue([0] * 100_000)
+        self.assertIn("99,000 values", logged.output[0])
+        self.assertEqual(len(queue.jobs), 2)
+
     def test_bad_arguments_are_refused_at_once(self):
         echo, loop = self.shop.echo, []
         loop.append(loop)

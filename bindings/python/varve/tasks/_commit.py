@@ -30,6 +30,12 @@ def _nodes(value: Any) -> int:
     return 1 + sum(map(_nodes, value)) if isinstance(value, list) else 1
 
 
+def check_value_count(task: str, arguments: Message) -> None:
+    if _nodes(arguments) > _MAX_ARGUMENT_NODES:
+        raise ValueError(f"the arguments of {task} exceed the limit of about 99,000 values and "
+                         f"keys; {REFERENCE_ADVICE}")
+
+
 def _time_word(ms: int) -> str:
     at = datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=ms)
     return at.isoformat(timespec="milliseconds") + "Z"
@@ -103,9 +109,7 @@ class DeferredJob:
         self._request = unframe(request)
         self.id: str = self._request["options"]["id"]
         task = self._request["task"]
-        if _nodes(self._request["args"]) > _MAX_ARGUMENT_NODES:
-            raise ValueError(f"the arguments of {task} exceed the limit of about 99,000 values and "
-                             f"keys; {REFERENCE_ADVICE}")
+        check_value_count(task, self._request["args"])
         for name in task, self._request["options"]["queue"]:
             if (not isinstance(name, str) or not 0 < len(name.encode()) <= _MAX_NAME_BYTES
                     or "\0" in name):

@@ -64,7 +64,7 @@ struct JournalOptions {
   std::optional<std::uint64_t> reserve_bytes = {};
   // Restart after a power failure: opening keeps the valid prefix of the log under its numbers and
   // saves the rest in lost+found. It still refuses to lose records that it knows were durable, and
-  // keeps the file committed_end to know that. docs/guide/logs.md says what it cannot tell.
+  // keeps the file committed_end to know that. docs/reference/arena.md has its limits.
   bool keep_valid_prefix = false;
   // A bare arena begins a new segment once the last has so many bytes, which bounds what a drop or
   // a truncation copies. Unset: a sixteenth of the log, from 4 to 12 MiB. 0: segments are filled,

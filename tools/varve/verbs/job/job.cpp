@@ -42,7 +42,7 @@ constexpr std::array k_job_usages = {
              "ends a job that has not ended; with filters instead of an ID, all that match. A "
              "running function continues, unless you pass --stop."},
     JobUsage{"release", "ID",
-             "lets a job start that `varve salvage --hold` has held; with --held or other filters "
+             "lets a job start that a repair or a salvage has held; with --held or other filters "
              "instead of an ID, all that match."},
     JobUsage{"policy", "QUEUE",
              "changes the given limits of a queue, and prints its policy. Without a QUEUE it "
@@ -370,7 +370,7 @@ const Registration k_job({
                  {"job retry jobs --error timeout --dry-run",
                   "count the jobs that would be retried"},
                  {"job cancel jobs --worker newsletter", "cancel all jobs of one task"},
-                 {"job release jobs --held", "let all jobs start that a salvage has held"},
+                 {"job release jobs --held", "let all jobs start that a repair has held"},
                  {"job policy jobs hooks --rate 5/s", "start at most five jobs a second"},
                  {"job pause jobs bulk", "hold a queue back"},
                  {"job resume jobs bulk", "let it continue"},
@@ -426,7 +426,8 @@ const Registration k_job({
           "scheduled available executing retryable completed discarded cancelled"},
          {"error", "TEXT",
           "list, retry, cancel, release: only jobs whose last error contains TEXT, in either case"},
-         {"held", "", "list, retry, cancel, release: only jobs that a salvage has held"},
+         {"held", "",
+          "list, retry, cancel, release: only jobs that a repair or a salvage has held"},
          {"dry-run", "", "retry, cancel, release: only count the jobs that the filters select"},
          {"long", "", "list: all columns, with times and errors"},
          {"limit", "N", "list: at most N jobs"},

@@ -82,7 +82,7 @@ std::unique_ptr<io::File> EarlierBackup::open_recent(const std::string& path) co
       (now_us_ - found->second.copied_us) / 1000 >= max_age_ms_) {
     return nullptr;
   }
-  return open_file_below(*root_, place_of(found->second), io::OpenMode::read).value_or(nullptr);
+  return open_copy(path);
 }
 
 Result<std::optional<EarlierBackup::Shared>> EarlierBackup::reuse(const std::string& path,
@@ -157,7 +157,7 @@ Result<std::optional<EarlierBackup::Shared>> EarlierBackup::share(const CopyRequ
   return Shared{{to, listed.bytes, listed.sha256}, "link", listed.copied_us};
 }
 
-std::shared_ptr<const io::File> EarlierBackup::open_copy(const std::string& path) const {
+std::unique_ptr<io::File> EarlierBackup::open_copy(const std::string& path) const {
   const auto found = files_.find(path);
   if (found == files_.end()) {
     return nullptr;

@@ -45,7 +45,7 @@ class EarlierBackup {
                                       const std::string& to) const;
 
   // The copy of the member `path`, unchecked, for CopyMember::earlier. Null if there is none.
-  std::shared_ptr<const io::File> open_copy(const std::string& path) const;
+  std::unique_ptr<io::File> open_copy(const std::string& path) const;
 
   // Lets open_recent() find the files that were first copied less than `max_age_ms` ago. It finds
   // none if the clock has gone back since this backup, which leaves their ages unknown.

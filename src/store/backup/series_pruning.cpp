@@ -81,12 +81,13 @@ class SeriesPruning {
     for (std::size_t i = plan.size(); i-- > 0;) {
       if (plan[i] == BackupFate::remove && may_remove) {
         const std::string& name = run_.earlier[i].name;
-        // The new backup may have filled the disk.
-        if (auto removed = run_.request.dry_run ? Result<void>() : remove(name);
-            !removed && !is_gone(name)) {
-          removed.error().message.insert(
-              0, "the new backup is complete, but " + name + " could not be removed: ");
-          return std::unexpected(std::move(removed).error());
+        if (!run_.request.dry_run) {
+          // The new backup may have filled the disk.
+          if (auto removed = remove(name); !removed && !is_gone(name)) {
+            removed.error().message.insert(
+                0, "the new backup is complete, but " + name + " could not be removed: ");
+            return std::unexpected(std::move(removed).error());
+          }
         }
         out.removed.push_back(place_of(name));
       }

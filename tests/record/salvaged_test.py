@@ -296,6 +296,27 @@ class Salvaged(RecordTest):
         self.assertFalse(said["fill"]["complete"])
         self.assertEqual([(file.read_bytes(), file.name) for file in segments(self.copy)], before)
 
+    def test_a_gap_does_not_account_for_the_segment_before_it(self) -> None:
+        _, files = self.make_recording()
+        files[1].unlink()
+        varve("repair", self.copy, "--yes", code=1)
+        files[0].unlink()
+        self.assertIn("missing-start", varve("verify", self.copy).stdout)
+
+    def test_gaps_account_for_the_segments_after_those_that_retention_removed(self) -> None:
+        _, files = self.make_recording()
+        files[1].unlink()
+        varve("repair", self.copy, "--yes", code=1)
+        os.truncate(files[2], 0)
+        varve("repair", self.copy, "--yes", code=1)
+        self.assertEqual(gaps(self.copy), [(11, 20), (21, 30)])
+        # Retention does not note an emptied segment that follows a missing one.
+        files[0].unlink()
+        files[2].unlink()
+        (self.copy / "varve-retention.json").write_text(
+            '{"schema":"varve.retention/1","segment":0,"max_seq":10}\n')
+        self.assertNotIn("missing-start", varve("verify", self.copy).stdout)
+
     def test_what_retention_removed_stays_away(self) -> None:
         url, _ = self.make_recording()
         self.record(url, "--limit", 1, "--keep", "2K")

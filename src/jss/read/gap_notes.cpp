@@ -115,6 +115,24 @@ Result<std::string> read_gap_list(const io::Directory& directory) {
   return read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes);
 }
 
+// Whether the archive's own gaps account for all that it had after `removed_seq` and before
+// `first_seq`. What a source has skipped accounts for no segment.
+bool lists_all_between(std::span<const model::Gap> gaps, std::uint64_t removed_seq,
+                       std::uint64_t first_seq) {
+  const auto precedes_it = [&first_seq](const model::Gap& gap) {
+    return gap.source.empty() && gap.first && gap.overlaps(first_seq - 1, first_seq - 1);
+  };
+  for (auto gap = std::ranges::find_if(gaps, precedes_it); gap != gaps.end();
+       gap = std::ranges::find_if(gaps, precedes_it)) {
+    first_seq = gap->first.value_or(0);
+    // A gap of this origin followed intact rows, which must be accounted for too.
+    if (gap->listed_origin != model::Gap::Origin::salvage || first_seq <= removed_seq + 1) {
+      return true;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
 std::vector<GapLine> read_gap_lines(std::string_view list) {
@@ -281,12 +299,8 @@ Result<std::optional<RemovedSegment>> read_removed_segment(const io::Directory& 
 Result<bool> has_lost_start(const io::Directory& directory, const model::LogExtent& extent,
                             std::span<const model::Gap> recorded) {
   VARVE_ASSIGN(const auto removed, read_removed_segment(directory));
-  // What a source has skipped accounts for no segment.
-  const auto lists_start = [seq = extent.first - 1](const model::Gap& gap) {
-    return gap.source.empty() && gap.first && gap.overlaps(seq, seq);
-  };
   return extent.first_segment > (removed ? removed->number + 1 : 0) &&
-         std::ranges::none_of(recorded, lists_start);
+         !lists_all_between(recorded, removed ? removed->max_seq : 0, extent.first);
 }
 
 Result<void> record_removed_segment(io::Directory& directory, const RemovedSegment& removed,

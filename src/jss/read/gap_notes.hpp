@@ -82,8 +82,8 @@ struct RemovedSegment {
 };
 // Nullopt if there is no note, or it is not understood.
 Result<std::optional<RemovedSegment>> read_removed_segment(const io::Directory& directory);
-// Whether the first segments of a recording are gone, although neither its retention nor one of the
-// `recorded` gaps accounts for them.
+// Whether the first segments of a recording are gone, although neither its retention nor the
+// `recorded` gaps account for them.
 Result<bool> has_lost_start(const io::Directory& directory, const model::LogExtent& extent,
                             std::span<const model::Gap> recorded);
 // Atomic and durable. Call it before the file `segment` is removed.

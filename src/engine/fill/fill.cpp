@@ -118,6 +118,7 @@ Result<void> FilledStore::prepare(const SalvageRequest& request) {
   // What is taken is read again when it is written, and must not change into filler meanwhile.
   copies_.admit_no_more_unreadable();
   is_exact_ = needs_no_rewrite(rules_, survey_) && !lost_end_bytes_ &&
+              std::ranges::none_of(taken_, &Offer::lacks_seal) &&
               (!taken_.empty() || !store_.unreadable().empty()) &&
               !selects_another_state(format_, request) &&
               std::ranges::none_of(survey_.faults, hides_records);

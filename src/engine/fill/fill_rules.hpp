@@ -113,6 +113,7 @@ struct Offer {
   std::string error = {};         // why the copy is unusable
   std::string note = {};          // what the user should do after it is taken
   bool is_end = false;            // of an archive, which may have lost still later rows
+  bool lacks_seal = false;        // of an archive's inner segment, which a salvage must seal
   bool is_useless = false;        // a restore of this copy would not bring the records back either
   bool may_undo_intent = false;   // an operator may have changed this file since the copy
   bool loses_gap_bounds = false;  // a list of gaps has a damaged line that the copy cannot mend

@@ -135,6 +135,7 @@ class SegmentOffers {
     model::Offer offer{log.file, model::path_in(work_.copy, log.from),
                        model::Patch{0, versions.copy.size, versions.copy.read, 0, true},
                        header.event_count, prove_segment(facts)};
+    offer.lacks_seal = is_short || completion == Completion::partial;
     if (facts.history == History::other) {
       offer.patch.read = nullptr;
     }

@@ -54,8 +54,8 @@ class LifeBackups {
   void note_rewrite();
   // The operator has finished. It is a loss if a damaged side file is not as it was.
   void end_damage();
-  // The archive has the events of this gap after all, so no backup needs to be kept for its line.
-  void note_outdated_gap(const std::string& id) { outdated_gaps_.insert(id); }
+  // The archive has the events of these gaps after all, so no backup is kept for their lines.
+  void set_outdated_gaps(std::set<std::string> ids) { outdated_gaps_ = std::move(ids); }
 
   // Every file of the store must be in its format's table of entries, and a side file needs a role.
   void check_names() const;

@@ -20,6 +20,9 @@ struct ArchiveRow {
   std::string subject;  // empty for a sync
   std::string value;
   std::string ended_did;  // all of whose records end here
+  // Retention repeats a takedown in a row of the present, which has the first time in `indexed_at`.
+  // Such a row says nothing about the statuses between the two times.
+  std::int64_t stated_us = time_us;
 
   // It is the same in every numbering.
   std::string identity() const {
@@ -46,6 +49,7 @@ inline ArchiveRows read_archive(io::FileSystem& files, const std::string& path,
         row.subject = event.did;
         row.value = body.active == true ? "active" : std::string(body.status);
         row.ended_did = body.is_deleted() ? event.did : "";
+        row.stated_us = event.indexed_at != 0 ? event.indexed_at : event.witnessed_at;
       } else {
         row.subject = fmt::format("at://{}/{}/{}", event.did, event.collection, event.rkey);
         const std::size_t at = std::min(payload.find('<'), payload.size());
@@ -138,7 +142,7 @@ class KeptTable {
     const std::map<std::string, std::size_t> earlier = reached_;
     for (const ArchiveRow& row :
          has_finished ? std::exchange(passed_, {}) : std::vector<ArchiveRow>()) {
-      raise(row.subject, row.value, row.time_us);
+      raise(row.subject, row.value, row.stated_us);
       for (const std::string& uri : truth_.records_of(row.ended_did)) {
         raise(uri, "", row.time_us);
       }

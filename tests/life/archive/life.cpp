@@ -117,7 +117,7 @@ ArchiveRows ArchiveLife::reread() {
   for (const auto& [seq, row] : now_.rows) {
     now_.truth.time_of_seq[seq] = row.time_us;
     const auto is_stated = [&](const Repositories::Version& version) {
-      return version.value == row.value && version.time_us <= row.time_us;
+      return version.value == row.value && version.time_us <= row.stated_us;
     };
     VARVE_RULE(
         one_meaning,

@@ -93,7 +93,10 @@ class ArchiveLife final : public ProductLife {
   bool must_regain_gaps();
 
   // Empty if the list cannot be read.
-  std::vector<model::Gap> listed_gaps();
+  std::vector<model::Gap> gaps_listed_in(const std::string& archive);
+  std::vector<model::Gap> listed_gaps() { return gaps_listed_in(k_life_archive); }
+  // The ids of the gaps that a backup lists, and whose events the archive has now.
+  std::set<std::string> outdated_gaps();
   // After a restore, a fill can take a segment that was compacted later than the archive's own.
   void excuse_rows_compacted_in(const std::string& copy);
 

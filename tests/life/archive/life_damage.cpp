@@ -78,17 +78,6 @@ void ArchiveLife::harm() {
       const auto names_it = [&lost](const model::Gap& gap) { return lost.is_within(gap); };
       lost.has_lost_gap = lost.has_lost_gap || std::ranges::any_of(listed, names_it);
     }
-    // After a lost end, a server's own events can arrive in a gap that stays listed.
-    const auto has_its_events = [this](const model::Gap& gap) {
-      return !gap.source.empty() && gap.first && gap.last && now_.rows.contains(*gap.first) &&
-             now_.rows.contains(*gap.last) && now_.rows.at(*gap.first).time_us > gap.since_us &&
-             now_.rows.at(*gap.last).time_us < gap.until_us;
-    };
-    for (const model::Gap& gap : listed) {
-      if (has_its_events(gap)) {
-        nightly_.note_outdated_gap(gap.id());
-      }
-    }
   }
   has_lost_note_ = has_lost_note_ || path.ends_with("record.json");
   may_miss_start_ = may_miss_start_ || path.ends_with("retention.json") ||
@@ -191,8 +180,8 @@ bool ArchiveLife::must_regain_gaps() {
          (!own || (own->size_bytes == 0 && damaged_.at(path).contains("http://host")));
 }
 
-std::vector<model::Gap> ArchiveLife::listed_gaps() {
-  const auto directory = disk.open_directory(k_life_archive);
+std::vector<model::Gap> ArchiveLife::gaps_listed_in(const std::string& archive) {
+  const auto directory = disk.open_directory(archive);
   return directory ? jss::read_gaps(**directory).value_or(std::vector<model::Gap>())
                    : std::vector<model::Gap>();
 }
@@ -242,8 +231,28 @@ std::map<std::string, bool> ArchiveLife::last_copies() {
   return found;
 }
 
+// After a lost end or a restore, a server's own events can arrive in the place of a gap, before or
+// after the archive loses its list.
+std::set<std::string> ArchiveLife::outdated_gaps() {
+  const auto has_its_events = [this](const model::Gap& gap) {
+    return !gap.source.empty() && gap.first && gap.last && now_.rows.contains(*gap.first) &&
+           now_.rows.contains(*gap.last) && now_.rows.at(*gap.first).time_us > gap.since_us &&
+           now_.rows.at(*gap.last).time_us < gap.until_us;
+  };
+  std::set<std::string> ids;
+  for (const std::string& backup : nightly_.verified()) {
+    for (const model::Gap& gap : gaps_listed_in(nightly_.store_in(backup))) {
+      if (has_its_events(gap)) {
+        ids.insert(gap.id());
+      }
+    }
+  }
+  return ids;
+}
+
 void ArchiveLife::back_up() {
   environment.advance_ns(2'000'000'000);
+  nightly_.set_outdated_gaps(outdated_gaps());
   const std::map<std::string, bool> before = last_copies();
   const Printed done = nightly_.back_up(
       !during("damage"), {"--reuse-compacted", ++backups_made_ % 4 == 0 ? "0" : "7d"});

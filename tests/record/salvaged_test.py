@@ -309,7 +309,7 @@ class Salvaged(RecordTest):
         varve("repair", self.copy, "--yes", code=1)
         os.truncate(files[2], 0)
         varve("repair", self.copy, "--yes", code=1)
-        self.assertEqual(gaps(self.copy), [(11, 20), (21, 30)])
+        self.assertEqual(gaps(self.copy), [(11, 20), (21, 30), (11, 30)])
         # Retention does not note an emptied segment that follows a missing one.
         files[0].unlink()
         files[2].unlink()

@@ -207,10 +207,15 @@ class RepairingOperator {
         again.backup() == done.backup() &&
         life_.disk.identity_of(text_at(again.report, "backups_used.0") + "/format.json") &&
         !life_.disk.identity_of(call_.store + "/format.json");
+    // Unproven segments at an archive's start can turn the next ones into a hole, whose copy is
+    // proven. The first repair has reported that hole as lost.
+    const bool fills_new_hole = done.takes_unproven() && done.printed.says("records_lost") &&
+                                again.is_by("fill") && again.claims_no_harm() &&
+                                again.printed.says("varve gaps --accept");
+    const bool needs_second = fills_more || offers_listed_gap || fills_manifest || fills_new_hole;
     VARVE_RULE(
         trouble_ends,
-        again.end == RepairRun::End::healthy ||
-            ((fills_more || offers_listed_gap || fills_manifest) && life_.excuse("two mishaps")),
+        again.end == RepairRun::End::healthy || (needs_second && life_.excuse("two mishaps")),
         done.printed.text() + '\n' + again.printed.text());
   }
 

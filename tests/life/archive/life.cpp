@@ -54,6 +54,9 @@ void ArchiveLife::check() {
              row.second.identity() == lost.second.row.identity();
     });
   });
+  for (auto& [seq, lost] : destroyed_) {
+    lost.has_successor = lost.has_successor || now_.rows.contains(seq);
+  }
   set_situation("a listed gap", disk.identity_of(path_of(k_gap_list)).has_value());
   index_.between_steps();
   nightly_.check_names();

@@ -51,6 +51,8 @@ class ArchiveLife final : public ProductLife {
     bool is_accounted_for = false;  // by an earlier repair
     // A refetch had added it, and it was lost with the archive's end while more was to be fetched.
     bool looks_unfinished = false;
+    // It was lost with the end, and a new row has taken its seq. A compaction may drop that one.
+    bool has_successor = false;
 
     bool may_lack_gap() const { return has_lost_gap || is_accounted_for; }
     // A gap of the recorder has the server's seqs, so only its times can name a row.
@@ -160,6 +162,7 @@ class ArchiveLife final : public ProductLife {
   std::optional<std::int64_t> lost_start_us_;
   bool may_miss_start_ = false;  // damage has taken a whole segment, or hit the note of retention
   bool has_lost_note_ = false;
+  std::set<std::string> rows_of_lost_notes_;  // the identities of those that a refetch had added
   bool has_lost_end_with_note_ = false;
   bool needs_key_ = false;
   unsigned backups_made_ = 0;

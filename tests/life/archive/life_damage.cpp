@@ -66,6 +66,7 @@ void ArchiveLife::harm() {
   const bool is_segment = path.ends_with(".jss");
   const Printed log = is_segment ? varve({"cat", k_life_archive}) : Printed();
   const std::vector<model::Gap> listed = listed_gaps();
+  const jss::RecordNote earlier_note = record_note();
   const auto done = nightly_.watch(path, [&] { return damage(path); });
   if (!done) {
     return;
@@ -79,7 +80,14 @@ void ArchiveLife::harm() {
       lost.has_lost_gap = lost.has_lost_gap || std::ranges::any_of(listed, names_it);
     }
   }
-  has_lost_note_ = has_lost_note_ || path.ends_with("record.json");
+  if (path.ends_with("record.json")) {
+    has_lost_note_ = true;
+    for (const auto& [seq, row] : now_.rows) {
+      if (earlier_note.is_unplaced(seq)) {
+        rows_of_lost_notes_.insert(row.identity());
+      }
+    }
+  }
   may_miss_start_ = may_miss_start_ || path.ends_with("retention.json") ||
                     (is_segment && done->kind == DamageKind::missing_file);
   now_.is_current = false;
@@ -96,6 +104,8 @@ void ArchiveLife::harm() {
     for (const std::uint64_t seq : touched) {
       if (gone.contains(seq) && noted.is_unplaced(seq)) {
         destroyed_.at(seq).looks_unfinished = !noted.refetch.empty() || !noted.incomplete.empty();
+      } else if (gone.contains(seq) && rows_of_lost_notes_.contains(gone.at(seq).identity())) {
+        has_lost_end_with_note_ = true;
       }
     }
   }

@@ -199,7 +199,7 @@ bool ArchiveLife::needs_gap(std::uint64_t seq, const LostRow& lost) const {
 }
 
 bool ArchiveLife::may_be_unlisted(std::uint64_t seq, const LostRow& lost) {
-  if (lost.is_accounted_for || now_.rows.contains(seq)) {
+  if (lost.is_accounted_for || lost.has_successor || now_.rows.contains(seq)) {
     return true;
   }
   if (now_.rows.empty() || seq < now_.rows.begin()->first || seq > now_.rows.rbegin()->first) {

@@ -51,6 +51,8 @@ class ArchiveLife final : public ProductLife {
     bool is_accounted_for = false;  // by an earlier repair
     // A refetch had added it, and it was lost with the archive's end while more was to be fetched.
     bool looks_unfinished = false;
+    // A refetch had added it, and damage has taken both the end and the note that named it.
+    bool has_lost_note = false;
     // It was lost with the end, and a new row has taken its seq. A compaction may drop that one.
     bool has_successor = false;
 

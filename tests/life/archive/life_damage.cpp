@@ -87,6 +87,11 @@ void ArchiveLife::harm() {
         rows_of_lost_notes_.insert(row.identity());
       }
     }
+    for (auto& [seq, lost] : destroyed_) {
+      if (earlier_note.is_unplaced(seq) && now_.rows.upper_bound(seq) == now_.rows.end()) {
+        lost.has_lost_note = has_lost_end_with_note_ = true;
+      }
+    }
   }
   may_miss_start_ = may_miss_start_ || path.ends_with("retention.json") ||
                     (is_segment && done->kind == DamageKind::missing_file);
@@ -105,7 +110,7 @@ void ArchiveLife::harm() {
       if (gone.contains(seq) && noted.is_unplaced(seq)) {
         destroyed_.at(seq).looks_unfinished = !noted.refetch.empty() || !noted.incomplete.empty();
       } else if (gone.contains(seq) && rows_of_lost_notes_.contains(gone.at(seq).identity())) {
-        has_lost_end_with_note_ = true;
+        destroyed_.at(seq).has_lost_note = has_lost_end_with_note_ = true;
       }
     }
   }
@@ -119,7 +124,7 @@ void ArchiveLife::harm() {
   if (!gone.empty() && !took_start &&
       now_.rows.upper_bound(gone.begin()->first) != now_.rows.end()) {
     const auto has_them_all = [&gone](const model::Gap& gap) {
-      return gap.is_own_loss() && gap.covers({gone.begin()->first, gone.rbegin()->first});
+      return gap.covers({gone.begin()->first, gone.rbegin()->first});
     };
     for (const char* const verb : {"verify", "cat"}) {
       const Printed told = varve({verb, k_life_archive});

@@ -117,8 +117,11 @@ void ArchiveLife::run_the_command() {
     excuse_rows_compacted_in(text_at(run.report, "backups_used.0"));
   }
   if (regains_gaps) {
+    const bool has_list =
+        disk.identity_of(path_of(k_gap_list)).value_or(io::FileIdentity()).size_bytes != 0;
+    // Without a row, nothing shows that the archive continues the backup's history.
     VARVE_RULE(repair_works,
-               disk.identity_of(path_of(k_gap_list)).value_or(io::FileIdentity()).size_bytes != 0,
+               has_list || (now_.rows.empty() && excuse("lines lost from the list of gaps")),
                "a backup has the list of gaps\n" + done.text());
     note_outcome("list of gaps regained");
   }
@@ -206,7 +209,8 @@ bool ArchiveLife::may_be_unlisted(std::uint64_t seq, const LostRow& lost) {
     return excuse("first or last segment of an archive");
   }
   return (lost.has_lost_gap && excuse("lines lost from the list of gaps")) ||
-         (lost.looks_unfinished && meet_known_failure("lost refetch before a pending one"));
+         (lost.looks_unfinished && meet_known_failure("lost refetch before a pending one")) ||
+         (lost.has_lost_note && meet_known_failure("lost refetch with its note"));
 }
 
 void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {

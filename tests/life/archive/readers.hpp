@@ -70,10 +70,7 @@ class LifeDatabase {
     // A reconcile takes all rows again, except those that it names and the database had read.
     std::uint64_t after = has_reconciled ? 0 : seq_;
     if (const std::size_t at = done.err.find("lacks after seq "); at != std::string::npos) {
-      for (const auto& [seq, row] : now_.rows) {
-        after =
-            seq <= std::stoull(done.err.substr(at + 16)) && row.time_us <= time_us_ ? seq : after;
-      }
+      after = last_kept_seq(std::stoull(done.err.substr(at + 16)), done).value_or(after);
       life_.note("guarded reconcile");
     }
     if (undoes || undoes_unlisted) {
@@ -181,6 +178,25 @@ class LifeDatabase {
     KeptTable kept;
     bool exists = false;
   };
+
+  // The last row up to `guarded_seq` that the database has read. If a compaction has dropped the
+  // cursor's row, a restore can go unnoticed, and the newer rows under its seqs pass for read ones.
+  std::optional<std::uint64_t> last_kept_seq(std::uint64_t guarded_seq, const Printed& done) {
+    const bool misses_restore =
+        !now_.rows.contains(seq_) && !done.says("went back") && !done.says("not the store");
+    std::optional<std::uint64_t> kept;
+    for (const auto& [seq, row] : now_.rows) {
+      if (seq <= guarded_seq && row.time_us <= time_us_) {
+        kept = seq;
+      } else if (seq <= std::min(guarded_seq, seq_) && misses_restore) {
+        kept = seq;
+        for (Table& table : tables_) {
+          table.kept.expect_stale_until(row.time_us, "unnoticed restore");
+        }
+      }
+    }
+    return kept;
+  }
 
   database::Database::Texts run(const std::string& text) {
     return must(sql_->run(text), text.c_str());

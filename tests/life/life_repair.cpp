@@ -212,7 +212,12 @@ class RepairingOperator {
     const bool fills_new_hole = done.takes_unproven() && done.printed.says("records_lost") &&
                                 again.is_by("fill") && again.claims_no_harm() &&
                                 again.printed.says("varve gaps --accept");
-    const bool needs_second = fills_more || offers_listed_gap || fills_manifest || fills_new_hole;
+    // Damage that a backup shares with the archive can end their comparison before a missing last
+    // segment. The second repair reports that end, and asks for consent.
+    const bool fills_end = again.is_by("fill") && again.backup().ends_with(".unverified") &&
+                           again.printed.says("end_lost") && !done.printed.says("end_lost");
+    const bool needs_second =
+        fills_more || offers_listed_gap || fills_manifest || fills_new_hole || fills_end;
     VARVE_RULE(
         trouble_ends,
         again.end == RepairRun::End::healthy || (needs_second && life_.excuse("two mishaps")),

@@ -134,7 +134,8 @@ class ArchiveLife final : public ProductLife {
   // Whether one segment is damaged, and the newest backup has it unchanged.
   bool has_whole_copy();
   // Whether the notes allow for a compaction since that backup, and a gap may hide the deletions
-  // that it applied. The copy is then not proven.
+  // that it applied. The copy is then not proven. One that --reuse-compacted has linked is older
+  // than its backup's note, and nothing shows that a restore had made the lost segment as old.
   bool could_revive();
   // Whether the archive has no row of that backup from the damaged segment on, or cannot show
   // that it shares the events which the backup's compaction applied.
@@ -158,6 +159,7 @@ class ArchiveLife final : public ProductLife {
   std::map<std::string, std::string> damaged_;  // what each file was, until the repair
   std::map<std::uint64_t, LostRow> destroyed_;
   std::map<std::uint64_t, LostRow> stranded_;  // intact, but readers cannot get them
+  std::set<std::string> reused_copies_;        // the bytes of those segments
   bool is_loss_visible_ = false;
   std::string salvaged_after_;  // the newest backup when a salvage last lost rows
   // The time of the last event when the archive last lost its first rows.

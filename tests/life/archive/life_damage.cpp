@@ -273,6 +273,12 @@ void ArchiveLife::back_up() {
       !during("damage"), {"--reuse-compacted", ++backups_made_ % 4 == 0 ? "0" : "7d"});
   tell(fmt::format("-> {}", done.exit_code));
   note_outcome(done.exit_code <= 1 ? "good backup" : "failed backup");
+  for (const std::string& line : lines_of(done.out)) {
+    if (const std::size_t at = line.find("feed/seg_"); line.starts_with("  reuse ")) {
+      const std::string copy = backups().back() + '/' + line.substr(at, line.find(' ', at) - at);
+      reused_copies_.emplace(base::as_text(must(disk.get(copy))));
+    }
+  }
   if (done.says("  reuse ") && !during("damage")) {
     note("reused copy");
     VARVE_RULE(copy_is_honest,

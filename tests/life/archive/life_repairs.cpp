@@ -307,8 +307,9 @@ bool ArchiveLife::could_revive() {
     return !copy.empty() && gap.overlaps(copy.begin()->first, UINT64_MAX);
   };
   const auto directory = must(disk.open_directory(k_life_archive));
-  return note_in(k_life_archive) != note_in(backup + "/feed") &&
-         std::ranges::any_of(must(jss::read_gaps(*directory)), is_later);
+  const bool may_be_older = note_in(k_life_archive) != note_in(backup + "/feed") ||
+                            reused_copies_.contains(damaged_.begin()->second);
+  return may_be_older && std::ranges::any_of(must(jss::read_gaps(*directory)), is_later);
 }
 
 bool ArchiveLife::lacks_witness() {

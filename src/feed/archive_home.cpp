@@ -155,7 +155,18 @@ Result<std::uint64_t> ArchiveHome::last_seq() const {
   return last && !last->empty() ? last->front().seq : 0;
 }
 
-Result<Settings> ArchiveHome::read_signs() const {
+// For a feed's archive in which no note names them. The recorder writes its notes before any row.
+Result<serve::NameSet> ArchiveHome::guess_collections() const {
+  if (const std::optional<Note> copy = read_copy()) {
+    return copy->settings.collections;
+  }
+  VARVE_ASSIGN(const std::uint64_t last, last_seq());
+  // Such a command is refused for an archive of all collections.
+  const bool needs_names = options_.asked.fetches_history && !options_.asked.lists_accounts;
+  return serve::NameSet{.is_all = last != 0 && !needs_names};
+}
+
+Result<Settings> ArchiveHome::read_signs(ArchiveOrigin origin) const {
   VARVE_ASSIGN(const jss::RecordNote recorded, jss::read_record_note(*directory_));
   VARVE_ASSIGN(const std::string text,
                jss::read_note_file(*directory_, jss::k_scope_note_name, k_max_note_bytes));
@@ -169,6 +180,9 @@ Result<Settings> ArchiveHome::read_signs() const {
     signs.collections = {names.empty(), {names.begin(), names.end()}};
     signs.lists_accounts = signs.lists_accounts && !recorded.filters.empty();
     return signs;
+  }
+  if (!covered && origin == ArchiveOrigin::note_lost) {
+    VARVE_ASSIGN(signs.collections, guess_collections());
   }
   // The note is lost, or is of an earlier release. The scope lacks the collections that were added
   // without their history, but the newest rows show those.
@@ -328,7 +342,7 @@ Result<void> ArchiveHome::settle() {
     }
   }
   if (origin == ArchiveOrigin::note_lost || origin == ArchiveOrigin::taken_over) {
-    VARVE_ASSIGN(note.settings, read_signs());
+    VARVE_ASSIGN(note.settings, read_signs(origin));
   }
   VARVE_ASSIGN(const jss::RecordNote recorded, jss::read_record_note(*directory_));
   VARVE_ASSIGN(const std::uint64_t last, last_seq());

@@ -71,7 +71,8 @@ class ArchiveHome {
   Result<serve::NameSet> note_pauses(Note& note) const;
   Result<void> note_account_pause(Note& note, bool lists_accounts) const;
   Result<ArchiveOrigin> find_origin(bool has_note, bool has_segments) const;
-  Result<Settings> read_signs() const;
+  Result<serve::NameSet> guess_collections() const;
+  Result<Settings> read_signs(ArchiveOrigin origin) const;
   std::optional<Note> read_copy() const;
   void write_copy(const Settings& settings);
   Result<std::uint64_t> last_seq() const;

@@ -102,18 +102,17 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     using Kind = model::Change::Kind;
     if (missed_ != nullptr) {
       missed_->see(change, row);
-      // The writer decides if it knows what was delivered. A resync needs each of its records,
-      // whichever way it arrives.
-      if (!session_.writer.delivered.exists() && !missed_->admits(change, row) &&
-          !resyncs_.contains(change.did)) {
-        ends_in_resync_ = false;
-        if (may_be_unchecked(change, row)) {
-          repeated_.add(change, row);
-        }
-        return {};
-      }
     }
-    pending_.add(change, row);
+    const bool is_repeat = has_had(change, row);
+    if (is_repeat && may_be_unchecked(change, row)) {
+      repeated_.add(change, row);
+    }
+    if (is_repeat && !resyncs_.contains(change.did)) {
+      ends_in_resync_ = false;
+      return {};
+    }
+    // An open resync would sweep a row that nothing confirms.
+    pending_.add(change, row, is_repeat);
     if (session_.writer.delivered.exists() && (row.batch || change.kind == Kind::reset)) {
       pending_.add_revision(change);
     }
@@ -126,6 +125,16 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       }
     }
     return {};
+  }
+
+  // True for a fetched record whose row the application may have deleted since. The writer decides
+  // instead if it knows what was delivered.
+  bool has_had(const model::Change& change, const store::FeedRow& row) const {
+    if (missed_ == nullptr || session_.writer.delivered.exists() || missed_->admits(change, row)) {
+      return false;
+    }
+    // Another server may have the missed rest of a resync as commits of any time.
+    return !resyncs_.contains(change.did) || !missed_->interrupts_resync(change.did);
   }
 
   // A row has missed a new column or lexicon if the archive lacked its record at that time. Any

@@ -6,8 +6,9 @@
 // 2. or else before the first row that is later than what the database has read;
 // 3. or else at the archive's end, once the recorder has caught up beyond that time.
 //
-// If no row precedes that place, the database has missed the time up to the first one. The feed
-// finds the listed gaps after it. No row of the database is changed.
+// If no row precedes that place, or if the rows after the cursor have expired, the database has
+// missed the time up to there. The feed finds the listed gaps after it. No row of the database is
+// changed.
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -167,11 +168,29 @@ class Resumption {
     const model::Cursor next = found.unread.value_or(model::Cursor());
     const std::uint64_t limit = next.last ? std::max<std::uint64_t>(*next.last, 1) - 1 : UINT64_MAX;
     VARVE_ASSIGN(const auto before, model::cursor_up_to(limit, extent_, format_, log_));
-    if (before) {
+    // A rewind appends older events after newer ones, so an early row does not show that the
+    // database has read the expired ones.
+    const bool has_expired_rows =
+        cursor.last && extent_.first != 0 && *cursor.last < extent_.first - 1;
+    if (before && !has_expired_rows) {
       return before;
     }
-    VARVE_TRY(session_.pass(MissedSpan{read_us, next.time_us, describe_lost_events(read_us)}));
-    return model::cursor_before(0, extent_);
+    std::optional<std::int64_t> until_us = next.time_us;
+    if (has_expired_rows && until_us) {
+      VARVE_ASSIGN(const std::int64_t expired_us, latest_expired_us(*cursor.last + 1));
+      until_us = std::max(*until_us, expired_us);
+    }
+    VARVE_TRY(session_.pass(MissedSpan{read_us, until_us, describe_lost_events(read_us)}));
+    return before.value_or(model::cursor_before(0, extent_));
+  }
+
+  // No expired row from this seq on was later.
+  Result<std::int64_t> latest_expired_us(std::uint64_t seq) {
+    VARVE_ASSIGN(const auto found, model::cursor_of_first({}, format_, log_));
+    const model::Cursor first = found.value_or(model::Cursor());
+    const std::int64_t rewind_us =
+        session_.run.options.keeper->rewind_within(seq, first.last.value_or(0)).count();
+    return std::min(first.time_us.value_or(INT64_MIN), INT64_MAX - rewind_us) + rewind_us;
   }
 
   DatabaseSession& session_;

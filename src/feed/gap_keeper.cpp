@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <tuple>
 #include <utility>
 
@@ -241,6 +242,17 @@ std::optional<MissedTime> GapKeeper::account_pause() {
 // A margin lets in the rows that the application deleted just before a gap, so it needs a reason.
 std::chrono::microseconds GapKeeper::time_margin() {
   return has_switched_ ? serve::RecordOptions().rewind : std::chrono::microseconds(0);
+}
+
+// A range begins with the recording, or else with the rewind after a switch or a lost note.
+std::chrono::microseconds GapKeeper::rewind_within(std::uint64_t first, std::uint64_t last) {
+  const auto recorded = jss::read_record_note(home_.directory()).value_or(jss::RecordNote());
+  const bool knows_start = recorded.from_seq || recorded.from_time_us;
+  const bool has_rewind = std::ranges::any_of(
+      recorded.ranges | std::views::drop(knows_start ? 1 : 0), [&](const jss::SourceRange& range) {
+        return first <= range.first_seq && range.first_seq <= last;
+      });
+  return has_rewind ? serve::RecordOptions().rewind : std::chrono::microseconds(0);
 }
 
 void GapKeeper::watch_source(const std::string& first_url) {

@@ -59,6 +59,7 @@ class GapKeeper final : public database::ArchiveKeeper, public serve::RepairOrde
   std::optional<database::MissedTime> pause_of(std::string_view collection) override;
   std::optional<database::MissedTime> account_pause() override;
   std::chrono::microseconds time_margin() override;
+  std::chrono::microseconds rewind_within(std::uint64_t first, std::uint64_t last) override;
   std::optional<database::FetchedTimes> fetched() override;
   Result<database::FetchedRows> fetched_rows() override;
   std::optional<database::Collections> lacking_histories() override;

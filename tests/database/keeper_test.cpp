@@ -100,6 +100,9 @@ class KeptDatabase : public testing::Test,
   std::uint64_t complete_seq() override { return complete_seq_; }
   std::optional<std::int64_t> recorded_since_us() override { return recorded_since_us_; }
   std::uint64_t history_seq() override { return history_seq_; }
+  std::chrono::microseconds rewind_within(std::uint64_t first, std::uint64_t last) override {
+    return std::chrono::minutes(first <= rewind_seq_ && rewind_seq_ <= last ? 1 : 0);
+  }
   void lacks(const std::vector<MissedTime>& missed, bool is_new) override {
     if (is_new || missed != missed_) {
       fetched_.reset();
@@ -120,6 +123,7 @@ class KeptDatabase : public testing::Test,
   std::uint64_t complete_seq_ = 0;
   std::optional<std::int64_t> recorded_since_us_;
   std::uint64_t history_seq_ = 0;
+  std::uint64_t rewind_seq_ = 0;
   std::vector<MissedTime> missed_;
   std::optional<database::FetchedTimes> fetched_;
   std::vector<std::string> warnings_;
@@ -325,6 +329,33 @@ TEST_F(KeptDatabase, ListsExpiredEventsButNoLossThatItHadRead) {
   EXPECT_EQ(sql("select 1 from varve_gaps").size(), 1U);
 }
 
+TEST_F(KeptDatabase, MissesExpiredEventsAlthoughAnOlderOneFollowsThem) {
+  append({{1, 10, "a"}, {2, 20, "b"}});
+  EXPECT_EQ(keys(), "ab");
+  append({{3, 30, "c"}});
+  append({{4, 10, "a"}, {5, 200, "d"}});
+  rewind_seq_ = 4;
+  lose_segment(0);
+  lose_segment(1);
+  EXPECT_EQ(keys(), "abd");
+  EXPECT_THAT(missed_, ElementsAre(MissedTime{keeper_time(20), keeper_time(200)}));
+  EXPECT_EQ(sql("select 1 from varve_gaps").size(), 1U);
+}
+
+TEST_F(KeptDatabase, MissesExpiredEventsThatAreLaterThanTheFirstRowOfARewind) {
+  append({{1, 10, "a"}});
+  EXPECT_EQ(keys(), "a");
+  append({{2, 30, "c"}});
+  append({{3, 20, "b"}, {4, 200, "d"}});
+  rewind_seq_ = 3;
+  lose_segment(0);
+  lose_segment(1);
+  EXPECT_EQ(keys(), "abd");
+  EXPECT_THAT(missed_, ElementsAre(MissedTime{keeper_time(10), keeper_time(80)}));
+  append({{5, 200, "c", k_fetched, 30}});
+  EXPECT_EQ(keys(), "abcd");
+}
+
 TEST_F(KeptDatabase, DoubtsANewerArchiveWhoseExpiredRowsEndAtItsCursor) {
   append({{1, 10, "a"}});
   EXPECT_EQ(keys(), "a");
@@ -350,6 +381,32 @@ TEST_F(KeptDatabase, EndsAnInterruptedResyncOnlyAfterTheFetch) {
   fetched_ = {missed_, INT64_MIN, 8};
   EXPECT_TRUE(run());
   EXPECT_EQ(keys(), "abd");
+}
+
+TEST_F(KeptDatabase, AFetchDuringAResyncConfirmsRowsButBringsNoDeletedOneBack) {
+  for (const bool has_trigger : {false, true}) {
+    SCOPED_TRACE(has_trigger);
+    std::filesystem::remove_all(archive_);
+    options_.sqlite_path += '2';
+    complete_us_ = keeper_time(1000);
+    append({{1, 10, "a"}, {2, 11, "b"}, {3, 12, "c"}});
+    EXPECT_EQ(keys(), "abc");
+    if (has_trigger) {
+      sql("create trigger note after insert on posts begin select 1; end");
+    }
+    complete_us_.reset();  // the resync stays open
+    append({{4, 20, "", jss::Kind::sync}, {5, 20, "a", k_fetched}, {6, 30, "d"}});
+    EXPECT_EQ(keys(), "abcd");
+    sql("delete from posts where uri like '%a' or uri like '%d'");
+    append({{7, 40, "e"},
+            {8, 40, "a", k_fetched, 20},
+            {9, 40, "b", k_fetched, 11},
+            {10, 40, "d", k_fetched, 30},
+            {11, 41, "f"},
+            {12, 41, "e", k_fetched, 40}});
+    complete_us_ = keeper_time(1000);
+    EXPECT_EQ(keys(), "bef");
+  }
 }
 
 TEST_F(KeptDatabase, DoubtsAnArchiveWithoutRowsOncePerKeeper) {

@@ -83,6 +83,11 @@ class ArchiveKeeper {
   virtual std::optional<MissedTime> account_pause() { return std::nullopt; }
   // How much a fetched event's time may differ from that of the same event in the archive.
   virtual std::chrono::microseconds time_margin() { return {}; }
+  // How much older than the rows before it a row may be, if a rewind has begun at one of these
+  // seqs.
+  virtual std::chrono::microseconds rewind_within(std::uint64_t /*first*/, std::uint64_t /*last*/) {
+    return {};
+  }
   // It covers all rows that were read before the call.
   virtual Result<FetchedRows> fetched_rows() { return {}; }
   // The collections that go without their history; nullopt until that is known.

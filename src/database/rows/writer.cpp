@@ -61,7 +61,8 @@ std::string PendingChanges::key_of(const model::Change& change, const store::Fee
       row.batch ? row.batch->columns[store::k_feed_uri].bytes(row.row) : change.did, scratch));
 }
 
-void PendingChanges::add(const model::Change& change, const store::FeedRow& row) {
+void PendingChanges::add(const model::Change& change, const store::FeedRow& row,
+                         bool only_confirms) {
   using Kind = model::Change::Kind;
   if (change.is_of_record() && !row.batch) {
     return;
@@ -69,10 +70,16 @@ void PendingChanges::add(const model::Change& change, const store::FeedRow& row)
   ++count;
   bytes += change.payload_bytes + change.did.size();
   arrivals.push_back({change, row, std::string(row.batch ? "" : change.did),
-                      std::string(change.status), std::string(change.handle)});
+                      std::string(change.status), std::string(change.handle), only_confirms});
   std::string key = key_of(change, row);
   if (change.is_put()) {
-    tables[row.table].puts[std::move(key)] = row;
+    OfTable& own = tables[row.table];
+    if (!only_confirms) {
+      own.confirmations.erase(key);
+    } else if (!own.puts.contains(key)) {
+      own.confirmations.insert(key);
+    }
+    own.puts[std::move(key)] = row;
     return;
   }
   if (change.kind == Kind::remove) {
@@ -493,6 +500,24 @@ Result<void> DatabaseWriter::merge_accounts(const SqlTable& from, bool only_abse
   });
 }
 
+// Removes the confirmations from `rows` that no resync awaits.
+Result<void> DatabaseWriter::leave_out_needless(const Table& table,
+                                                const PendingChanges::OfTable& changed,
+                                                std::vector<SqlRow>& rows) {
+  if (changed.confirmations.empty()) {
+    return {};
+  }
+  std::unordered_set<std::string> needless = changed.confirmations;
+  VARVE_ASSIGN(const auto awaited,
+               database_.for_keys("select uri" + listed("varve_unconfirmed", table, "uri"),
+                                  Database::Texts(needless.begin(), needless.end())));
+  for (const std::string& uri : awaited) {
+    needless.erase(uri);
+  }
+  std::erase_if(rows, [&](const SqlRow& one) { return needless.contains(one.key()); });
+  return {};
+}
+
 // Whatever ends rows comes first, because the puts that remain are newer.
 Result<void> DatabaseWriter::apply_net(const PendingChanges& pending) {
   Database::Texts cut_dids;
@@ -521,6 +546,7 @@ Result<void> DatabaseWriter::apply_net(const PendingChanges& pending) {
         rows.push_back(one);
       }
     }
+    VARVE_TRY(leave_out_needless(layout_.tables[table], own, rows));
     VARVE_ASSIGN(const auto left_out, delivered.leave_out_deleted(layout_.tables[table], rows));
     // A sweep would forget a row that the application has deleted during its resync.
     if (!left_out.empty()) {

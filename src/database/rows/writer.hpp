@@ -14,6 +14,7 @@
 #include <map>
 #include <memory>
 #include <unordered_map>
+#include <unordered_set>
 
 #include "database/interface/counters.hpp"
 #include "database/rows/author_table.hpp"
@@ -29,6 +30,7 @@ namespace varve::database {
 struct PendingChanges {
   struct OfTable {
     std::unordered_map<std::string, store::FeedRow> puts;
+    std::unordered_set<std::string> confirmations;  // the puts that only confirm
     Database::Texts removals;
   };
   struct Cut {
@@ -42,12 +44,14 @@ struct PendingChanges {
     std::string did = {};
     std::string status = {};
     std::string handle = {};
+    bool only_confirms = false;
 
     model::Change change() const;
   };
 
   static std::string key_of(const model::Change& change, const store::FeedRow& row);
-  void add(const model::Change& change, const store::FeedRow& row);
+  // A put that `only_confirms` applies only to a row that a reset has left unconfirmed.
+  void add(const model::Change& change, const store::FeedRow& row, bool only_confirms = false);
   void add_revision(const model::Change& change);
   bool is_full() const;
 
@@ -175,6 +179,8 @@ class DatabaseWriter {
   };
 
   Result<void> apply_net(const PendingChanges& pending);
+  Result<void> leave_out_needless(const Table& table, const PendingChanges::OfTable& changed,
+                                  std::vector<SqlRow>& rows);
   Result<void> write_changes_if_full();
   Upsert upsert_of(const Table& table) const;
   static Upsert upsert_of_account();

@@ -78,7 +78,7 @@ Result<void> DatabaseWriter::apply(const PendingChanges& pending) {
       VARVE_TRY(apply_piece());
     }
     places.emplace(key, places.size());
-    piece.add(change, arrival.row);
+    piece.add(change, arrival.row, arrival.only_confirms);
   }
   return apply_piece();
 }

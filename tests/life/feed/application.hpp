@@ -62,6 +62,11 @@ class FeedApplication {
     const std::int64_t start_us = truth_.events.empty() ? 0 : truth_.events.back().time_us + 1;
     consumer_.emplace(life_, truth_, *sql_, start_us);
   }
+  void see_stream_start(std::size_t event) {
+    if (consumer_) {
+      consumer_->see_stream_start(event);
+    }
+  }
   void handle_changes() {
     if (consumer_) {
       consumer_->handle_changes();
@@ -160,8 +165,17 @@ class FeedApplication {
   database::DatabaseOptions options;
   bool resyncs_revive = true;  // the rows that it has deleted
   bool has_lost_recorders_note = false;
-  std::set<std::pair<std::string, std::string>> lost_rows;  // of the archive: subject and value
-  std::set<std::string> lost_ends;  // the accounts whose sync or deletion is among those
+  // What damage has taken from the archive.
+  struct Losses {
+    std::set<std::pair<std::string, std::string>> rows;  // subject and value
+    std::set<std::string> ends;  // the accounts whose sync or deletion is among those
+
+    bool touch(const std::string& subject, const std::string& value) const {
+      return rows.contains({subject, value}) || ends.contains(Repositories::did_of(subject));
+    }
+  };
+  Losses losses;
+  Losses before_rewind;  // those up to the last damage after which the recorder resumed by time
 
  private:
   // What a backup has, besides the tables.
@@ -188,8 +202,7 @@ class FeedApplication {
       const bool is_resent =
           resyncs_revive && std::ranges::count(versions, value, &Repositories::Version::value) > 1;
       const bool is_replayed =
-          has_lost_recorders_note && (lost_rows.contains({subject, value}) ||
-                                      lost_ends.contains(Repositories::did_of(subject)));
+          (has_lost_recorders_note ? losses : before_rewind).touch(subject, value);
       const bool is_fetched_again =
           has_lost_recorders_note && state_.deleted_in_gap.contains({subject, value});
       VARVE_RULE(told_beforehand,

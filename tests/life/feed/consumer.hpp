@@ -33,6 +33,16 @@ class ChangeConsumer {
         {uri});
   }
 
+  // The stream no longer has the events before this one. Only a resync's events share a time.
+  void see_stream_start(std::size_t first) {
+    const auto& events = truth_.events;
+    for (std::size_t at = first;
+         first != 0 && at < events.size() && events[at].time_us == events[first - 1].time_us;
+         ++at) {
+      without_sync_.insert(at);
+    }
+  }
+
   void handle_changes() {
     query("begin");
     for (const auto& change :
@@ -87,15 +97,19 @@ class ChangeConsumer {
   }
 
   // Each version that was written since the start allows one live change. A resync only repeats a
-  // version, and a history has older ones.
+  // version, and a history has older ones. But only its `sync` shows that a create is a repeat.
   void judge_live(const std::string& uri) {
     std::set<std::string> values{""};
     std::size_t written = 0;
+    std::size_t unmarked = 0;
     for (const Repositories::Version& version : truth_.versions.at(uri)) {
       written += values.insert(version.value).second && version.time_us >= start_us_ ? 1U : 0U;
+      unmarked += !version.value.empty() && without_sync_.contains(version.event) ? 1U : 0U;
     }
     const auto live = query("select 1 from handled where uri = $1 and is_live_record = 1", {uri});
-    VARVE_RULE(told_beforehand, live.size() <= written,
+    VARVE_RULE(told_beforehand,
+               live.size() <= written ||
+                   (live.size() <= written + unmarked && life_.excuse("resync without its start")),
                fmt::format("{} has had {} live changes, but only {} writes since the start", uri,
                            live.size(), written));
   }
@@ -104,6 +118,7 @@ class ChangeConsumer {
   const Repositories& truth_;
   database::Database& sql_;
   const std::int64_t start_us_;
+  std::set<std::size_t> without_sync_;  // the events of resyncs whose start the stream has dropped
 };
 
 }  // namespace varve::test

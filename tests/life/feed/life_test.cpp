@@ -24,10 +24,12 @@
 
 #include "feed/faults.hpp"
 #include "feed/feed.hpp"
+#include "feed/note.hpp"
 #include "jss/write/record_note.hpp"
 #include "tests/life/feed/application.hpp"
 #include "tests/life/feed/network.hpp"
 #include "tests/life/life_plan.hpp"
+#include "varve/jss.hpp"
 
 namespace varve::test {
 namespace {
@@ -309,16 +311,29 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
     const ArchiveRows before = read_archive(disk, k_feed_archive);
     const auto done = damage(one_in(3) ? files.back() : one_of(files), kinds);
     const ArchiveRows after = read_archive(disk, k_feed_archive);
-    for (const auto& [seq, row] : before) {
-      if (!after.contains(seq)) {
-        app_.lost_rows.emplace(row.subject, row.value);
-        app_.lost_ends.insert(row.ended_did);
-      }
-    }
+    note_losses(before, after);
     set_situation("damage", false);
     has_lost_rows_ = has_lost_rows_ || (done && done->path == files.front());
     if (done) {
       after_damage_to(done->path);
+    }
+  }
+  void note_losses(const ArchiveRows& before, const ArchiveRows& after) {
+    const auto directory = must(disk.open_directory(k_feed_archive));
+    // The recorder resumes by time unless it has a row from this one on.
+    const auto exact_from =
+        jss::read_record_note(*directory).value_or(jss::RecordNote()).exact_from_seq;
+    if (!after.empty() && exact_from > after.rbegin()->first) {
+      app_.before_rewind = app_.losses;
+    }
+    for (const auto& [seq, row] : before) {
+      if (!after.contains(seq)) {
+        app_.losses.rows.emplace(row.subject, row.value);
+        app_.losses.ends.insert(row.ended_did);
+      }
+    }
+    if (!exact_from) {
+      app_.before_rewind = app_.losses;
     }
   }
   std::string choose_note() {
@@ -422,6 +437,7 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
     pass(3 + below(8), 30 * k_minute_ns);
     truth_.dormant = dormant;
     network_.server.window = truth_.events.size() - 1 - below(3);
+    app_.see_stream_start(network_.server.window);
     if (may_lose_events_ && one_in(4)) {
       network_.server.forget();
       tell("the server forgets");
@@ -581,6 +597,25 @@ TEST(FeedLife, ReplacesADamagedNoteOfItsScope) {
   ASSERT_TRUE(life.varve({"verify", k_feed_archive}).says("damaged-note"));
   life.settle();
   EXPECT_FALSE(life.varve({"verify", k_feed_archive}).says("damaged-note"));
+}
+
+TEST(FeedLife, KeepsItsCollectionsIfNoNoteOfTheArchiveNamesThem) {
+  for (const bool has_rows : {false, true}) {
+    SCOPED_TRACE(has_rows);
+    FeedLife life(1, "", has_rows ? FeedKind::with_history : FeedKind::busy);
+    for (const std::string& path : life.files_below(k_feed_archive)) {
+      if (path.ends_with(".json") || (!has_rows && path.ends_with(".jss"))) {
+        must(life.disk.erase(path));
+      }
+    }
+    if (!has_rows) {
+      must(jss::Writer::create(life.disk, k_feed_archive));
+    }
+    life.settle();
+    const feed::Note note = feed::read_note(life.disk, k_feed_archive).value_or(feed::Note());
+    EXPECT_FALSE(note.settings.collections.is_all);
+    EXPECT_EQ(note.settings.collections.names.size(), 2U);
+  }
 }
 
 constexpr std::uint64_t k_patient_naps = 400;

@@ -216,8 +216,12 @@ class RepairingOperator {
     // segment. The second repair reports that end, and asks for consent.
     const bool fills_end = again.is_by("fill") && again.backup().ends_with(".unverified") &&
                            again.printed.says("end_lost") && !done.printed.says("end_lost");
-    const bool needs_second =
-        fills_more || offers_listed_gap || fills_manifest || fills_new_hole || fills_end;
+    // An earlier loss was reported and refetched, so the first repair had no reason to look for it.
+    const bool fills_refetched_gap = again.is_by("fill") && again.claims_no_harm() &&
+                                     again.backup() < done.backup() &&
+                                     life_.varve({"gaps", call_.store}).out.contains("refetched");
+    const bool needs_second = fills_more || offers_listed_gap || fills_manifest || fills_new_hole ||
+                              fills_end || fills_refetched_gap;
     VARVE_RULE(
         trouble_ends,
         again.end == RepairRun::End::healthy || (needs_second && life_.excuse("two mishaps")),

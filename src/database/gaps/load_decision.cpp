@@ -308,8 +308,9 @@ class LoadDecider {
   void renew_ledger() {
     for (const auto& [gap, at, state] : passed_) {
       // A refetch cannot end the rows that only the database still has.
-      const bool may_leave_rows =
-          gap.state == model::Gap::State::open || (cursor_ && state == GapState::missed);
+      const bool is_partly_read = cursor_ && gap.is_own_loss() && cursor_->last < gap.last;
+      const bool may_leave_rows = gap.state == model::Gap::State::open || is_partly_read ||
+                                  (cursor_ && state == GapState::missed);
       if (gap.recorded && may_leave_rows && ledger_.state_of(gap) == GapState::unknown) {
         ledger_.list(describe_listed_gap(gap));
       }

@@ -114,10 +114,15 @@ Error with_rollback_advice(Error refusal, io::FileSystem& files, const std::stri
   const auto is_mark = [](const Type& type) { return type.name.starts_with(k_earlier_mark); };
   if (files.identity_of(kept) && can_open(kept) &&
       std::ranges::any_of(readable_schema(files, path, options), is_mark)) {
-    refusal.message += ". This program can open " + kept +
-                       ", the document from before its last conversion; to roll back, stop the "
-                       "document's other programs, copy that file over the document, and delete "
-                       "the hidden file. All later changes are then lost";
+    // First, because the refusal's own advice, a step, would lock out both releases.
+    refusal.message =
+        "this program can open " + kept +
+        ", the document from before its last conversion. To roll back, stop the document's other "
+        "programs, save a copy of the document, copy that hidden file over the document, and "
+        "delete "
+        "the hidden file. Only the saved copy then has the later changes. If you are not rolling "
+        "back: " +
+        refusal.message;
   }
   return refusal;
 }

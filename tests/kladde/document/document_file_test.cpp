@@ -215,6 +215,7 @@ TEST_F(DocumentFile, AnUpgradeIsRolledBackAsTheRefusalSays) {
   save<Second>({"new"});
   EXPECT_EQ(must(files_.get(k_earlier)), before);
   EXPECT_THAT(refusal<First>(), HasSubstr(std::string("can open ") + k_earlier));
+  EXPECT_LT(refusal<First>().find("save a copy"), refusal<First>().find("a step of Migrations"));
   EXPECT_THAT(Document<First>::open(files_, k_path).error().message, HasSubstr(k_earlier));
   EXPECT_THAT(Document<First>::open_versioned(files_, k_path, Migrations<First>()).error().message,
               HasSubstr(k_earlier));

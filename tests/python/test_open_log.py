@@ -40,6 +40,18 @@ class WithLog(unittest.TestCase):
 
 
 class OpenLog(WithLog):
+    def test_a_missing_pointer_is_named(self):
+        with varve.open_log(self.path) as log:
+            log.append_batch([b"a", b"b"])
+            log.truncate_from(1)
+        (self.path / "CURRENT").unlink()
+        self.assertRaisesRegex(varve.Error, "CURRENT is missing", varve.open_log, self.path)
+
+    def test_a_reader_names_its_calls_for_numbers(self):
+        with varve.LogReader(self.path) as reader:
+            self.assertRaisesRegex(TypeError, "read_number", reader.read, 1)
+            self.assertRaisesRegex(TypeError, "numbered_records", list, reader.records(1))
+
     def test_a_replay_does_not_mix_two_histories(self):
         with varve.open_log(self.path) as log:
             log.append_batch([b"o" * (1 << 20)] * 5)

@@ -186,6 +186,13 @@ class Log:
         self.close()
 
 
+def _position(position: Position) -> Position:
+    if isinstance(position, int):
+        raise TypeError("this call takes a Position; for a number, use read_number or "
+                        "numbered_records")
+    return position
+
+
 class LogReader:
     """Reads an arena by position or number, without a lock, while any process writes. With
     `durable`, it returns a record only once that is on disk, and syncs it if the writer has not."""
@@ -200,12 +207,12 @@ class LogReader:
 
     def read(self, position: Position) -> Record:
         """The record at `position`, without a scan."""
-        return _record(self._native.record(position, None))
+        return _record(self._native.record(_position(position), None))
 
     def records(self, start: Position | None = None, wait: float | None = 0) -> Iterator[Record]:
         """Yields the records from `start` on, and stops once none has arrived for `wait` seconds.
         With `wait=None` it never stops."""
-        position = self.first() if start is None else start
+        position = self.first() if start is None else _position(start)
         while found := _wait_for(functools.partial(self._next, position), wait):
             yield found
             position = found.next

@@ -421,8 +421,12 @@ class Mapper {
       }
       return;
     }
+    const bool lacks_pointer =
+        !map_.pointer_present && !map_.generations.empty() && options_.generation.empty();
     damaged("segments-missing", map_.live_prefix,
-            "there is no segment; run `varve repair`, with --backups DIR if you have any");
+            std::string(lacks_pointer ? "CURRENT is missing, so there is no live segment"
+                                      : "there is no segment") +
+                "; run `varve repair`, with --backups DIR if you have any");
   }
 
   io::FileSystem& files_;

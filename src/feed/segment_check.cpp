@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <map>
+#include <string>
 #include <tuple>
 
 #include "io/join.hpp"
@@ -23,11 +25,21 @@ constexpr std::int64_t k_check_retry_us = serve::in_us(std::chrono::minutes(1));
 class FirstDamage final : public FindingSink {
  public:
   void add(Finding finding) override {
-    if (!error && finding.severity == Severity::error && finding.verdict != Verdict::torn) {
+    if (error) {
+      return;
+    }
+    if (finding.severity == Severity::error && finding.verdict != Verdict::torn) {
       error = to_error(finding);
+    } else if (finding.severity == Severity::error) {
+      torn_.try_emplace(finding.file, to_error(finding));
+    } else if (finding.code == "active-not-last" && torn_.contains(finding.file)) {
+      error = torn_.at(finding.file);  // the recorder recovers only the last segment
     }
   }
   std::optional<Error> error;
+
+ private:
+  std::map<std::string, Error> torn_;  // by file
 };
 
 }  // namespace

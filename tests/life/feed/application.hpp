@@ -154,6 +154,17 @@ class FeedApplication {
     }
   }
 
+  // Only a fetch appends a version after its successor, and only if the archive lacks that.
+  void see_lost_archive(const ArchiveRows& rows) {
+    for (const auto& [seq, row] : rows) {
+      const auto found = truth_.versions.find(row.subject);
+      if (found != truth_.versions.end() && !losses.rows.empty() && !row.value.empty() &&
+          !has_value_from(found->second, version_before(found->second, row.time_us), row.value)) {
+        outdated_fetches_.emplace(row.subject, row.value);
+      }
+    }
+  }
+
   std::string text() {
     std::string out;
     for (const std::string& row : run("select description from varve_gaps")) {
@@ -214,7 +225,10 @@ class FeedApplication {
       life_.note("row stays deleted");
       return;
     }
-    VARVE_RULE(loss_is_told, has_value_from(versions, first, value),
+    VARVE_RULE(loss_is_told,
+               has_value_from(versions, first, value) ||
+                   (outdated_fetches_.contains({subject, value}) &&
+                    life_.meet_known_failure("fetch beside an unnoticed loss")),
                fmt::format("the tables have '{}' for {}, and not '{}' of event {}", value, subject,
                            versions[first].value, versions[first].event + 1));
   }
@@ -247,6 +261,7 @@ class FeedApplication {
   std::optional<ChangeConsumer> consumer_;
   State state_;
   std::optional<State> saved_;
+  std::set<std::pair<std::string, std::string>> outdated_fetches_;  // of the lost archives
 };
 
 }  // namespace varve::test

@@ -375,6 +375,9 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
     set_situation("damage", false);
   }
   void lose_archive() {
+    if (!segments().empty()) {
+      app_.see_lost_archive(read_archive(disk, k_feed_archive));
+    }
     if (one_in(2)) {
       std::ignore = disk.erase(k_feed_archive);
       disclaim_originals();

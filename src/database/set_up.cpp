@@ -19,6 +19,7 @@
 #include "database/load.hpp"
 #include "database/load_plan.hpp"
 #include "database/recheck.hpp"
+#include "database/schema/other_prefixes.hpp"
 #include "exports/export_target.hpp"
 
 namespace varve::database {
@@ -79,6 +80,8 @@ class DatabaseSetUp final : private FindingSink {
     VARVE_TRY(plan_existing_tables());
     VARVE_TRY(store_lexicons(session_));
     VARVE_TRY(report_tables());
+    VARVE_TRY(mark_archive(database_, options_));
+    VARVE_TRY(warn_of_other_prefixes());
     if (session_.writer.delivered.exists() && !options_.notes_deliveries &&
         run_.counters.transactions == 0) {
       run_.observer.say(
@@ -258,6 +261,16 @@ class DatabaseSetUp final : private FindingSink {
     VARVE_ASSIGN(const bool has_dropped, layout_.forget_dropped_tables(database_));
     options_.report_tables(
         tables, has_dropped || std::ranges::count(needs_, Need::nothing) != std::ssize(needs_));
+    return {};
+  }
+
+  Result<void> warn_of_other_prefixes() {
+    VARVE_ASSIGN(const auto warnings, abandoned_prefix_warnings(database_, options_));
+    for (const std::string& warning : warnings) {
+      if (run_.counters.said.insert(warning).second) {
+        run_.observer.warn(warning);
+      }
+    }
     return {};
   }
 

@@ -95,9 +95,10 @@ Result<std::unique_ptr<ArchiveHome>> ArchiveHome::open(serve::RecordWorld& world
     VARVE_TRY(home->lock_->lock(io::LockKind::exclusive));
     VARVE_TRY(directory.sync());
   }
-  // Every release has created the lock at its first start, and none writes to it.
+  // Every release has created the lock at its first start, and none writes to it. That start
+  // gets the same time as the later ones, because a database knows its archive by it.
   VARVE_ASSIGN(const io::FileIdentity lock, home->lock_->identity());
-  home->first_start_us = std::min(home->first_start_us, lock.modified_ns / 1000);
+  home->first_start_us = std::min(world.environment.now_us(), lock.modified_ns / 1000);
   return home;
 }
 
@@ -325,7 +326,6 @@ Result<void> ArchiveHome::settle() {
   }
   VARVE_ASSIGN(const ArchiveOrigin origin, find_origin(stored.has_value(), !segments.empty()));
   const std::int64_t now_us = world_.environment.now_us();
-  first_start_us = now_us;
   Note note = stored.value_or(Note());
   if (note.repair_us) {
     VARVE_TRY(clear_up_repair(world_.files, path(), *std::exchange(note.repair_us, std::nullopt)));

@@ -36,6 +36,7 @@ struct FeedOptions {
   bool syncs_early = true;    // for the tables' records; otherwise as if the stream were busy
   // The lexicons are those of --app (app_defaults.hpp). `record.accounts` must then be set.
   bool is_app = false;
+  bool has_default_tables = false;  // the command has no --table
   // Set by run(): the table `authors` is kept, for the rows that are not of Bluesky's own types.
   bool wants_authors = false;
 };

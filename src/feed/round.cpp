@@ -141,6 +141,11 @@ void Round::report_tables(std::span<const database::KeptTable> tables, bool have
   if (have_changed && !has_announced_tables_.exchange(true)) {
     announce_tables(options_, tables);
   }
+  for (const std::string& warning : name_warnings(options_, tables)) {
+    if (counters_.database.said.insert(warning).second) {
+      record_.notify("warning: " + warning);
+    }
+  }
   const auto stored = [&]() -> Result<void> {
     VARVE_ASSIGN(const std::string text, lexicon_note(options_, tables));
     if (text.empty()) {

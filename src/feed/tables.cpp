@@ -2,6 +2,7 @@
 #include "feed/tables.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <functional>
@@ -16,6 +17,7 @@
 #include "jss/lexicon/lexicon_input.hpp"
 #include "jss/lexicon/lexicon_table.hpp"
 #include "jss/lexicon/table_versions.hpp"
+#include "model/option_values.hpp"
 #include "model/table_names.hpp"
 #include "record/accounts/account_options.hpp"
 #include "record/history/history_keeper.hpp"
@@ -87,21 +89,56 @@ void warn_of_changed_names(const FeedOptions& options, const jss::TableSpec& tab
   }
 }
 
-// The advice must neither rename a table of the database, nor add or omit one.
-void warn_of_clashes(const FeedOptions& options, const jss::TableCatalog& catalog,
-                     const serve::NameSet& types, bool has_default_tables) {
-  for (const jss::NameClash& clash : catalog.clashes) {
-    const jss::NamedType& one = types.includes(clash.latter.type) ? clash.latter : clash.former;
-    if (!types.includes(one.type)) {
-      continue;
+using KeptTables = std::span<const database::KeptTable>;
+
+// Null if the record type has no table.
+const database::KeptTable* table_of(KeptTables tables, const std::string& type) {
+  const auto found = std::ranges::find(tables, type, &database::KeptTable::collection);
+  return found != tables.end() ? &*found : nullptr;
+}
+
+std::string table_content(const FeedOptions& options, const database::KeptTable& table) {
+  return fmt::format("the table {}{} has the records of {}", options.database.prefix, table.name,
+                     table.collection);
+}
+
+// Empty if neither type has a table. The advice must neither rename a table, nor add or omit one.
+std::string clash_warning(const FeedOptions& options, const jss::NameClash& clash,
+                          KeptTables tables) {
+  std::vector<std::string> facts;
+  std::string option;
+  for (const std::string& type : {clash.former.type, clash.latter.type}) {
+    if (const database::KeptTable* const table = table_of(tables, type)) {
+      facts.push_back(table_content(options, *table));
+      option = fmt::format("--table {}={}", table->name, type);
     }
-    const auto& earlier = options.database.earlier_names;
-    const std::string& name = earlier.contains(one.type) ? earlier.at(one.type) : one.name;
-    options.record.notify(
-        "warning: " +
-        clash.warning(fmt::format("{}--table {}={}", has_default_tables ? "--table '*' " : "", name,
-                                  one.type)));
   }
+  if (facts.empty()) {
+    return {};
+  }
+  return fmt::format(
+      "{} and {} have the same short name; {}; to keep it that way and to end this warning, pass "
+      "{}{}",
+      clash.former.type, clash.latter.type, fmt::join(facts, ", and "),
+      options.has_default_tables ? "--table '*' " : "", option);
+}
+
+// Empty if the database has the table that `pair`, a NAME=NSID, asks for.
+std::string unmet_name_warning(const FeedOptions& options, const std::string& pair,
+                               KeptTables tables) {
+  const std::size_t sign = pair.find('=');
+  const std::string type = pair.substr(sign + 1);
+  const auto holder = std::ranges::find(
+      tables, database::stored_table_name("", pair.substr(0, sign)), &database::KeptTable::name);
+  if (holder != tables.end() && holder->collection == type) {
+    return {};
+  }
+  const database::KeptTable* const own = table_of(tables, type);
+  return fmt::format("--table {} has not taken effect: {}{}", pair,
+                     holder != tables.end() ? table_content(options, *holder) + ", and " : "",
+                     own != nullptr
+                         ? table_content(options, *own) + "; Varve renames no table by itself"
+                         : type + " has no table; choose another name");
 }
 
 void offer_creation_time(const FeedOptions& options, const jss::TableSpec& table) {
@@ -126,6 +163,7 @@ Result<void> choose_tables(FeedOptions& options) {
   std::vector<std::string>& chosen = options.database.choice.tables;
   model::TypedTables::Options& definitions = options.database.source.open.options;
   const std::vector<std::string> given = chosen;
+  options.has_default_tables = given.empty();
   serve::NameSet retired;
   if (options.is_app) {
     definitions[model::k_app_option] = "1";
@@ -170,7 +208,6 @@ Result<void> choose_tables(FeedOptions& options) {
   for (const std::string& warning : catalog->warnings) {
     options.record.notify("warning: " + warning);
   }
-  warn_of_clashes(options, *catalog, types, given.empty());
   if (options.is_app) {
     warn_of_missing_definitions(*catalog, types, options.record.notify);
   }
@@ -184,9 +221,24 @@ Result<void> choose_tables(FeedOptions& options) {
 
 void announce_tables(const FeedOptions& options, std::span<const database::KeptTable> tables) {
   for (const database::KeptTable& table : tables) {
-    options.record.notify(fmt::format("the table {}{} has the records of {}",
-                                      options.database.prefix, table.name, table.collection));
+    options.record.notify(table_content(options, table));
   }
+}
+
+std::vector<std::string> name_warnings(const FeedOptions& options,
+                                       std::span<const database::KeptTable> tables) {
+  const model::TypedTables::Options& definitions = options.database.source.open.options;
+  std::vector<std::string> warnings;
+  if (const auto catalog = jss::TableCatalog::read(definitions)) {  // lexicon_note() fails too
+    for (const jss::NameClash& clash : (*catalog)->clashes) {
+      warnings.push_back(clash_warning(options, clash, tables));
+    }
+  }
+  for (const std::string& pair : model::option_values(definitions, model::k_fixed_names_option)) {
+    warnings.push_back(unmet_name_warning(options, pair, tables));
+  }
+  std::erase(warnings, "");
+  return warnings;
 }
 
 Result<std::string> lexicon_note(const FeedOptions& options,

@@ -19,6 +19,9 @@ namespace varve::feed {
 Result<void> choose_tables(FeedOptions& options);
 
 void announce_tables(const FeedOptions& options, std::span<const database::KeptTable> tables);
+// For record types with one short name, and for each --table NAME=NSID that has not taken effect.
+std::vector<std::string> name_warnings(const FeedOptions& options,
+                                       std::span<const database::KeptTable> tables);
 // The text of jss::k_lexicon_note_name; empty if every archive has these tables.
 Result<std::string> lexicon_note(const FeedOptions& options,
                                  std::span<const database::KeptTable> tables);

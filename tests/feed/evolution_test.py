@@ -137,6 +137,72 @@ class AnyDatabase:
         self.assertEqual(self.statements(self.feed("--table", f"plays={PLAY}")), "")
         self.assertEqual(self.values("select title from active_plays"), ["new"])
 
+    def test_it_warns_of_the_tables_that_another_prefix_has_left_behind(self):
+        self.lexicon(PLAY, {})
+        self.ada.put(PLAY, "a", {})
+        stale = "has also fed"
+        self.assertNotIn(stale, self.feed("--prefix", "bsky_"))
+        self.assertNotIn(stale, self.feed("--prefix", "own_", archive=self.directory / "own"))
+        varve("export", self.archive, "--follow", "--idle-exit", 0, "--table", "play",
+              "--prefix", "copy_", *self.db.target)
+        self.assertNotIn(stale, self.feed("--prefix", "bsky_"))
+        self.ada.delete(PLAY, "a")
+        for _ in range(2):
+            (warning,) = re.findall(stale + ".*", self.feed())
+            self.assertRegex(warning, r"table\(s\) bsky_play, which .* pass --prefix bsky_,")
+        self.assertRegex(self.feed("--prefix", "bsky_"), r"table\(s\) play, .* omit --prefix")
+        self.assertEqual(self.values("select count(*) from bsky_active_play"), [0])
+        self.db.run("drop view active_play; drop table play")
+        self.assertNotIn(stale, self.feed("--prefix", "bsky_"))
+
+    def test_tables_that_an_exporter_has_taken_over_are_not_left_behind(self):
+        self.deliver()
+        tables = "--table", "posts", "--prefix"
+        feed = ["feed", self.stream.url, "-o", self.db.target[-1], "--archive", self.archive,
+                "--catch-up", *tables]
+        varve(*feed, "old_")
+        self.assertIn("has also fed", varve(*feed, "new_").stderr)
+        varve("export", self.archive, "--follow", "--idle-exit", 0, *self.db.target,
+              *tables, "old_")
+        self.assertNotIn("has also fed", varve(*feed, "new_").stderr)
+
+    def test_the_warning_about_a_short_name_has_the_names_of_this_database(self):
+        self.lexicon(PLAY, {})
+        self.feed()
+        self.lexicon(OLD, {})
+        for _ in range(2):
+            said = self.feed()
+            self.assertIn(f"short name; the table org_example_alpha_play has the records of {OLD}, "
+                          f"and the table play has the records of {PLAY}; to keep it", said)
+            self.assertIn("you may keep them; to change them all instead", said)
+        self.db.run(self.statements(said))
+        self.assertIn(f"short name; the table play has the records of {OLD}, ", self.feed())
+
+    def test_a_name_that_another_type_has_is_explained(self):
+        for nsid in OLD, PLAY:
+            self.lexicon(nsid, {"title": TEXT})
+            self.ada.put(nsid, "a", {"title": nsid})
+        self.feed()
+        asked = "--table", "*", "--table", f"play={PLAY}"
+        said = self.feed(*asked, code=64)
+        self.assertIn(f"the table play has the records of {OLD}, and those of {PLAY} are in", said)
+        keep, rename = re.findall(r"(?:with|add) --table ([\w.=]+)", said)
+        self.assertNotRegex(self.feed(*asked[:3], keep), "short name|statements|taken effect")
+        said = self.feed(*asked, "--table", rename)
+        self.assertIn(f"play={PLAY} has not taken effect: the table play has the records of {OLD}",
+                      said)
+        self.db.run(self.statements(said))
+        for more in ["--table", rename], []:
+            self.assertNotRegex(self.feed(*asked, *more), "short name|statements|taken effect")
+        self.assertEqual(self.values("select title from active_play"), [PLAY])
+
+    def test_a_type_that_gets_no_table_under_its_name_is_reported(self):
+        self.lexicon(OLD, {})
+        self.feed()
+        self.lexicon(PLAY, {})
+        self.assertIn(f"{PLAY} has no table; choose another name",
+                      self.feed("--table", "*", "--table", f"play={PLAY}"))
+
     def test_a_new_table_avoids_a_name_of_the_application(self):
         self.lexicon(POST, {})
         self.feed()

@@ -15,6 +15,7 @@
 #include "database/schema/table_binding.hpp"
 #include "database/schema/views.hpp"
 #include "exports/export_target.hpp"
+#include "model/option_values.hpp"
 #include "model/table_names.hpp"
 #include "model/table_options.hpp"
 
@@ -138,6 +139,24 @@ class AppBinder {
     return {};
   }
 
+  // A type is omitted although the command names it, if the name leads to another type's table.
+  Result<void> refuse_taken_name(const std::string& table, const std::string& type) const {
+    for (const std::string& pair :
+         model::option_values(source_.open.options, model::k_fixed_names_option)) {
+      const std::string name = pair.substr(0, pair.find('='));
+      const auto holder = stored_.find(stored_table_name(options_.prefix, name));
+      if (pair.ends_with('=' + type) && holder != stored_.end()) {
+        return exports::usage_error(fmt::format(
+            "--table {0}: the table {1} has the records of {2}, and those of {3} are in {4}; to "
+            "keep these names, replace that option with --table {5}={3}; to get the statements "
+            "that rename the tables, add --table {3}",
+            pair, holder->first, holder->second, type, table,
+            table.substr(options_.prefix.size())));
+      }
+    }
+    return {};
+  }
+
   Result<void> refuse_omitted_tables(const DatabaseLayout& layout) const {
     std::vector<std::string> names;
     std::string remedy;
@@ -145,6 +164,7 @@ class AppBinder {
       // The layout itself refuses a table that the command gives another name.
       if (std::ranges::count(layout.tables, type, &DatabaseLayout::Table::collection) == 0 &&
           std::ranges::count(layout.tables, name, &DatabaseLayout::Table::name) == 0) {
+        VARVE_TRY(refuse_taken_name(name, type));
         names.push_back(name);
         remedy += " --table " + type;
       }

@@ -232,8 +232,8 @@ std::string renaming_advice(const SqlDialect& dialect, const std::string& prefix
     return {};
   }
   return fmt::format(
-      "some names differ from those of a new database, because they were taken; to correct them "
-      "all, once no version of the application uses the present names, "
+      "some names differ from those of a new database, because they were taken; you may keep "
+      "them; to change them all instead, once no version of the application uses them, "
       "run these statements: begin; update {} set layout = 0; {}; commit;",
       base::in_quotes(own_table_name(prefix, "varve_place")), fmt::join(statements, "; "));
 }

@@ -56,6 +56,16 @@ bool begins_with_history(const serve::RecordStart& from, std::int64_t now_us) {
   return from.seq || from.time_us.value_or(now_us) < now_us - serve::in_us(k_default_keep);
 }
 
+// Once its seqs have stopped being the server's, a recording may have to resume at the time of its
+// last row. Without one, it would list a gap since 1970, which no server can close.
+bool may_need_lost_time(const io::Directory& directory, const jss::RecordNote& recorded) {
+  if (recorded.exact_from_seq == 0U) {
+    return false;
+  }
+  const auto gaps = jss::read_gaps(directory);
+  return gaps && std::ranges::any_of(*gaps, jss::is_own_loss);
+}
+
 }  // namespace
 
 ArchiveContent content_of(io::FileSystem& files, const std::string& archive) {
@@ -355,7 +365,8 @@ Result<void> ArchiveHome::settle() {
       origin == ArchiveOrigin::taken_over ? last : std::min(note.inherited_seq, last);
   // Later rows will take the numbers of a lost end, and hide that a fetch has lost its rows.
   std::erase_if(note.fetched_gaps, [&](const auto& gap) { return gap.second > last; });
-  has_lost_all_rows = last == 0 && has_entry(jss::k_retention_note_name);
+  has_lost_all_rows = last == 0 && (has_entry(jss::k_retention_note_name) ||
+                                    may_need_lost_time(*directory_, recorded));
   has_lost_source = origin != ArchiveOrigin::taken_over && last != 0 && recorded.source.empty() &&
                     note.inherited_seq != last;
   serve::NameSet resumed;

@@ -50,7 +50,8 @@ class ArchiveHome {
   std::vector<std::string> messages;  // for the user
   // A feed has recorded the rows, but the note that names their server is gone.
   bool has_lost_source = false;
-  // No row can be read, although retention has removed some. A recorder would use their seqs again.
+  // No row can be read, and a recorder would use the seqs of expired ones again, or could not
+  // resume.
   bool has_lost_all_rows = false;
   // It has rows, but no account's server was asked, or nothing shows that any more.
   bool lacks_history = false;

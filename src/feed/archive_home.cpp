@@ -25,6 +25,8 @@ namespace varve::feed {
 namespace {
 
 constexpr std::size_t k_max_note_bytes = std::size_t{512} << 20;  // a scope may list many accounts
+// A file system whose clock is further ahead than this does not date the first start.
+constexpr std::int64_t k_max_clock_skew_us = 100'000;
 
 // Null if there is no such file.
 Result<std::unique_ptr<io::File>> lock_if_present(const io::Directory& directory,
@@ -96,7 +98,8 @@ Result<std::unique_ptr<ArchiveHome>> ArchiveHome::open(serve::RecordWorld& world
   // A recorder that is still running must not get the settings of a feed that it then refuses.
   VARVE_ASSIGN(const auto recorder_lock,
                lock_if_present(*home->directory_, serve::k_recorder_lock_name));
-  VARVE_TRY(home->settle());
+  const std::int64_t opened_us = world.environment.now_us();
+  VARVE_TRY(home->settle(opened_us));
   if (!home->lock_) {
     io::Directory& directory = *home->directory_;
     VARVE_ASSIGN(home->lock_, directory.open_file(k_feed_lock_name, io::OpenMode::create));
@@ -108,7 +111,10 @@ Result<std::unique_ptr<ArchiveHome>> ArchiveHome::open(serve::RecordWorld& world
   // Every release has created the lock at its first start, and none writes to it. That start
   // gets the same time as the later ones, because a database knows its archive by it.
   VARVE_ASSIGN(const io::FileIdentity lock, home->lock_->identity());
-  home->first_start_us = std::min(world.environment.now_us(), lock.modified_ns / 1000);
+  home->first_start_us = lock.modified_ns / 1000;
+  if (home->first_start_us > opened_us + k_max_clock_skew_us) {
+    home->first_start_us = std::min(home->first_start_us, world.environment.now_us());
+  }
   return home;
 }
 
@@ -326,7 +332,7 @@ void ArchiveHome::choose_start_after_loss(const Settings& settings) {
       "that you add; restore the archive's backup, or pass --history");
 }
 
-Result<void> ArchiveHome::settle() {
+Result<void> ArchiveHome::settle(std::int64_t now_us) {
   VARVE_ASSIGN(const std::string text,
                jss::read_note_file(*directory_, k_feed_note_name, k_max_note_bytes));
   VARVE_ASSIGN(std::optional<Note> stored, parse_note(text));
@@ -335,7 +341,6 @@ Result<void> ArchiveHome::settle() {
     stored = read_copy();
   }
   VARVE_ASSIGN(const ArchiveOrigin origin, find_origin(stored.has_value(), !segments.empty()));
-  const std::int64_t now_us = world_.environment.now_us();
   Note note = stored.value_or(Note());
   if (note.repair_us) {
     VARVE_TRY(clear_up_repair(world_.files, path(), *std::exchange(note.repair_us, std::nullopt)));

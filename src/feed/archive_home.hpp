@@ -65,7 +65,7 @@ class ArchiveHome {
       : world_(world), options_(options) {}
 
   Result<void> open_directory();
-  Result<void> settle();
+  Result<void> settle(std::int64_t now_us);
   void choose_start_after_loss(const Settings& settings);
   Result<void> check_change(const Settings& stored, CombinedSettings& combined) const;
   Result<std::int64_t> resumption_us() const;

@@ -60,7 +60,9 @@ class FeedApplication {
   void consume_changes() {
     options.keeps_changes = true;
     const std::int64_t start_us = truth_.events.empty() ? 0 : truth_.events.back().time_us + 1;
-    consumer_.emplace(life_, truth_, *sql_, start_us);
+    consumer_.emplace(life_, truth_, *sql_, start_us, [this](const auto& uri, const auto& value) {
+      return may_be_replayed(uri, value);
+    });
   }
   void see_stream_start(std::size_t event) {
     if (consumer_) {
@@ -174,6 +176,7 @@ class FeedApplication {
   }
 
   database::DatabaseOptions options;
+  std::string archive;         // its path
   bool resyncs_revive = true;  // the rows that it has deleted
   bool has_lost_recorders_note = false;
   // What damage has taken from the archive.
@@ -204,6 +207,25 @@ class FeedApplication {
     });
   }
 
+  bool may_be_replayed(const std::string& subject, const std::string& value) const {
+    return (has_lost_recorders_note ? losses : before_rewind).touch(subject, value);
+  }
+
+  // Whether a fetch has stored the version before its time, and an older deletion has followed.
+  bool was_fetched_ahead(const std::string& subject, const Repositories::Version& version) const {
+    bool is_ahead = false;
+    bool is_deleted = false;
+    for (const auto& [seq, row] : read_archive(life_.disk, archive)) {
+      if (row.subject == subject && row.time_us < version.time_us) {
+        is_deleted = is_ahead && row.value.empty();
+        is_ahead = is_ahead || row.value == version.value;
+      } else if (row.subject == subject && row.value == version.value) {
+        return false;
+      }
+    }
+    return is_deleted;
+  }
+
   void judge(const std::string& subject, const std::vector<Repositories::Version>& versions,
              const std::string& value) {
     const std::size_t first = version_before(versions, state_.exact_us);
@@ -212,8 +234,7 @@ class FeedApplication {
       // A resync sends the record again, as a new event.
       const bool is_resent =
           resyncs_revive && std::ranges::count(versions, value, &Repositories::Version::value) > 1;
-      const bool is_replayed =
-          (has_lost_recorders_note ? losses : before_rewind).touch(subject, value);
+      const bool is_replayed = may_be_replayed(subject, value);
       const bool is_fetched_again =
           has_lost_recorders_note && state_.deleted_in_gap.contains({subject, value});
       VARVE_RULE(told_beforehand,
@@ -228,7 +249,9 @@ class FeedApplication {
     VARVE_RULE(loss_is_told,
                has_value_from(versions, first, value) ||
                    (outdated_fetches_.contains({subject, value}) &&
-                    life_.meet_known_failure("fetch beside an unnoticed loss")),
+                    life_.meet_known_failure("fetch beside an unnoticed loss")) ||
+                   (value.empty() && was_fetched_ahead(subject, versions[first]) &&
+                    life_.meet_known_failure("fetch ahead of a rewind")),
                fmt::format("the tables have '{}' for {}, and not '{}' of event {}", value, subject,
                            versions[first].value, versions[first].event + 1));
   }

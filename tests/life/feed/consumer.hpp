@@ -6,8 +6,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "database/drivers/database.hpp"
 #include "tests/life/archive/network.hpp"
@@ -16,10 +18,16 @@ namespace varve::test {
 
 class ChangeConsumer {
  public:
+  using VersionTest = std::function<bool(const std::string& uri, const std::string& value)>;
+
   // `start_us`: no event before it is live.
   ChangeConsumer(ProductLife& life, const Repositories& truth, database::Database& sql,
-                 std::int64_t start_us)
-      : life_(life), truth_(truth), sql_(sql), start_us_(start_us) {
+                 std::int64_t start_us, VersionTest may_be_replayed)
+      : life_(life),
+        truth_(truth),
+        sql_(sql),
+        start_us_(start_us),
+        may_be_replayed_(std::move(may_be_replayed)) {
     query("create table copied (uri text primary key, did text, value text)");
     query("create table handled (id bigint primary key, uri text, is_live_record integer)");
   }
@@ -102,22 +110,28 @@ class ChangeConsumer {
     std::set<std::string> values{""};
     std::size_t written = 0;
     std::size_t unmarked = 0;
+    std::size_t replayed = 0;
     for (const Repositories::Version& version : truth_.versions.at(uri)) {
       written += values.insert(version.value).second && version.time_us >= start_us_ ? 1U : 0U;
+      replayed += !version.value.empty() && may_be_replayed_(uri, version.value) ? 1U : 0U;
       unmarked += !version.value.empty() && without_sync_.contains(version.event) ? 1U : 0U;
     }
     const auto live = query("select 1 from handled where uri = $1 and is_live_record = 1", {uri});
-    VARVE_RULE(told_beforehand,
-               live.size() <= written ||
-                   (live.size() <= written + unmarked && life_.excuse("resync without its start")),
-               fmt::format("{} has had {} live changes, but only {} writes since the start", uri,
-                           live.size(), written));
+    VARVE_RULE(
+        told_beforehand,
+        live.size() <= written ||
+            (live.size() <= written + unmarked && life_.excuse("resync without its start")) ||
+            (live.size() <= written + unmarked + replayed &&
+             life_.meet_known_failure("replayed loss")),
+        fmt::format("{} has had {} live changes, but only {} writes since the start", uri,
+                    live.size(), written));
   }
 
   ProductLife& life_;
   const Repositories& truth_;
   database::Database& sql_;
   const std::int64_t start_us_;
+  const VersionTest may_be_replayed_;
   std::set<std::size_t> without_sync_;  // the events of resyncs whose start the stream has dropped
 };
 

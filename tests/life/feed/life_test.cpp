@@ -52,7 +52,7 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
     options_.syncs_early = kind != FeedKind::busy;
     truth_.has_types = kind == FeedKind::with_lexicon;
     options_.urls = {"http://host"};
-    options_.archive = k_feed_archive;
+    options_.archive = app_.archive = k_feed_archive;
     options_.record.threads = 1;
     options_.record.window_rows = 64;
     options_.record.notify = [this](const std::string& message) { say(message); };

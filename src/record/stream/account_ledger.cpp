@@ -180,6 +180,7 @@ Result<AccountFacts> AccountLedger::read_facts(const jss::Event& event, const Ro
     if (facts.record_rev >= facts.rev) {
       VARVE_ASSIGN(const auto replaced, table.get(ledger_key(LedgerFact::replaced, path)));
       facts.replaced_seq = replaced.high;
+      facts.replaced_us = static_cast<std::int64_t>(replaced.low);
     }
   }
   VARVE_ASSIGN(const auto last_sync, table.get(ledger_key(LedgerFact::sync, account)));

@@ -32,6 +32,7 @@ struct AccountFacts {
 
   Revision record_rev = {};        // the highest of its record
   std::uint64_t replaced_seq = 0;  // the last update or delete of its record
+  std::int64_t replaced_us = 0;
 
   std::uint64_t sync_seq = 0;  // the account's last sync
   Revision sync_rev = {};

@@ -95,10 +95,15 @@ Result<AccountFacts> Overlap::facts_of(const jss::Event& event, const RowMark& m
   facts.follows_sync = facts.sync_seq != 0 && has_replayed_sync(event, facts.sync_rev);
   facts.follows_all_rows = !is_catching_up() && mark.time_us >= ledger_.latest().time_us;
   facts.was_undone = was_undone(event, facts);
+  // A refetch can run ahead of the stream, so its copy of a record may precede an older change.
+  if (jss::is_materialization(event.kind) && !ledger_.is_placed(facts.copy_seq) &&
+      facts.copy_seq < facts.replaced_seq && mark.time_us > facts.replaced_us) {
+    facts.copy_seq = 0;
+  }
   if (facts.deletion_seq == 0) {
     return facts;
   }
-  // A refetch can run ahead of the stream, so its copy of a return may precede the deletion.
+  // Likewise, its copy of a return may precede the account's deletion.
   if (is_kind(event.kind, jss::Kind::account) && !ledger_.is_placed(facts.copy_seq) &&
       facts.copy_seq < facts.deletion_seq && !facts.has_returned &&
       mark.time_us > facts.deletion_us) {

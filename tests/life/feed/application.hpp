@@ -211,21 +211,6 @@ class FeedApplication {
     return (has_lost_recorders_note ? losses : before_rewind).touch(subject, value);
   }
 
-  // Whether a fetch has stored the version before its time, and an older deletion has followed.
-  bool was_fetched_ahead(const std::string& subject, const Repositories::Version& version) const {
-    bool is_ahead = false;
-    bool is_deleted = false;
-    for (const auto& [seq, row] : read_archive(life_.disk, archive)) {
-      if (row.subject == subject && row.time_us < version.time_us) {
-        is_deleted = is_ahead && row.value.empty();
-        is_ahead = is_ahead || row.value == version.value;
-      } else if (row.subject == subject && row.value == version.value) {
-        return false;
-      }
-    }
-    return is_deleted;
-  }
-
   void judge(const std::string& subject, const std::vector<Repositories::Version>& versions,
              const std::string& value) {
     const std::size_t first = version_before(versions, state_.exact_us);
@@ -249,9 +234,7 @@ class FeedApplication {
     VARVE_RULE(loss_is_told,
                has_value_from(versions, first, value) ||
                    (outdated_fetches_.contains({subject, value}) &&
-                    life_.meet_known_failure("fetch beside an unnoticed loss")) ||
-                   (value.empty() && was_fetched_ahead(subject, versions[first]) &&
-                    life_.meet_known_failure("fetch ahead of a rewind")),
+                    life_.meet_known_failure("fetch beside an unnoticed loss")),
                fmt::format("the tables have '{}' for {}, and not '{}' of event {}", value, subject,
                            versions[first].value, versions[first].event + 1));
   }

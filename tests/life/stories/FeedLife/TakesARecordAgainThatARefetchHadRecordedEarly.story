@@ -1,7 +1,6 @@
 life feed with a lexicon
 seed 176759709
 operator verify
-shows known failure: fetch ahead of a rewind
 0 flip a bit in a note: flipped bit in varve-record.json
 1 flip a bit in a note: flipped bit in varve-record-scope.json
 2 change lexicon

@@ -148,6 +148,7 @@ class SimulatedFileSystem final : public FileSystem {
   Result<void> make_unreadable(const std::string& path, std::uint64_t offset);
   // The process dies before its changing call of this number, from 0: every call then fails
   // without any effect, until nullopt is given. Unlike a failed sync, that loses nothing.
+  // The sync of a file that is open only for reading does not count.
   void die_at(std::optional<std::uint64_t> call);
   bool died() const;
   // The machine comes up after a power cut that kept, tore or dropped each open effect as `seed`

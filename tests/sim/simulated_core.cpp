@@ -79,7 +79,8 @@ std::size_t SimulatedFileSystem::Core::first_piece(std::uint64_t offset, std::si
   return first_piece_ && !t_bystander ? std::min(first_piece_(offset, length), length) : 0;
 }
 
-std::optional<FaultKind> SimulatedFileSystem::Core::begin(CallKind kind, const std::string& path) {
+std::optional<FaultKind> SimulatedFileSystem::Core::begin(CallKind kind, const std::string& path,
+                                                          bool may_write) {
   if (t_bystander) {
     return std::nullopt;
   }
@@ -89,7 +90,7 @@ std::optional<FaultKind> SimulatedFileSystem::Core::begin(CallKind kind, const s
   if (tracing_) {
     trace_.push_back(Call{kind, path});
   }
-  if (medium.calls_to_live && (k_changing_calls & mask_of(kind)) != 0 &&
+  if (medium.calls_to_live && may_write && (k_changing_calls & mask_of(kind)) != 0 &&
       (*medium.calls_to_live)-- == 0) {
     medium.dead = true;
   }

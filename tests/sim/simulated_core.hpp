@@ -20,7 +20,7 @@ class SimulatedFileSystem::Core {
 
   // Announces a call: runs the hook, counts, traces. Answers the fault that the call must meet.
   // Never called with the lock held.
-  std::optional<FaultKind> begin(CallKind kind, const std::string& path);
+  std::optional<FaultKind> begin(CallKind kind, const std::string& path, bool may_write = true);
   // Both without the lock, too: the hook alone, and what Options::first_piece says of a write.
   void run_hook(CallKind kind, const std::string& path);
   std::size_t first_piece(std::uint64_t offset, std::size_t length) const;

@@ -222,7 +222,7 @@ class SimulatedFile final : public File, public SettableTime, public ConcurrentS
   }
   Result<void> sync_as(Core::Synced synced) {
     VARVE_TRY(usable());
-    const auto fault = core_->begin(CallKind::sync, path_);
+    const auto fault = core_->begin(CallKind::sync, path_, writable_);
     const auto held = core_->lock();
     if (fault) {
       core_->lose(inode_);

@@ -174,6 +174,11 @@ Result<void> Writer::Impl::open_archive() {
     std::ranges::move(
         actions_of(active->name(), place.prefix + active->name(), active->recovered()),
         std::back_inserter(opening));
+  } else if (!segments.empty()) {
+    // A killed writer may not have synced its seal, and only the last segment is ever recovered.
+    VARVE_ASSIGN(const auto last,
+                 place.directory->open_file(segments.back().name, io::OpenMode::read));
+    VARVE_TRY(last->data_sync());
   }
   if (!segments.empty()) {
     next_number = segments.back().number + 1;

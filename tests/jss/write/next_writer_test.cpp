@@ -88,6 +88,7 @@ void expect_durable(io::SimulatedFileSystem& files, const std::string& path,
     const Sight seen = Sight::of(*state.restart(), path);
     EXPECT_TRUE(begins_with(seen.lines, crash_lines(last), last))
         << where << ", " << to_text(state.selection) << ": " << seen.lines.size() << " of " << last;
+    EXPECT_EQ(seen.verdict, Verdict::clean) << where << ", " << to_text(state.selection);
     return !testing::Test::HasFailure();
   });
 }

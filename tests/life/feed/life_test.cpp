@@ -25,6 +25,7 @@
 #include "feed/faults.hpp"
 #include "feed/feed.hpp"
 #include "feed/note.hpp"
+#include "jss/codec/encode.hpp"
 #include "jss/write/record_note.hpp"
 #include "tests/life/feed/application.hpp"
 #include "tests/life/feed/network.hpp"
@@ -600,6 +601,20 @@ TEST(FeedLife, ReplacesADamagedNoteOfItsScope) {
   ASSERT_TRUE(life.varve({"verify", k_feed_archive}).says("damaged-note"));
   life.settle();
   EXPECT_FALSE(life.varve({"verify", k_feed_archive}).says("damaged-note"));
+}
+
+TEST(FeedLife, SealsAnEarlierSegmentThatHasLostItsSeal) {
+  FeedLife life(1, "");
+  life.pass(3, k_day_ns / 2);
+  life.settle();
+  ASSERT_GT(life.segments().size(), 1U);
+  const std::string segment = life.segments().front();
+  must(life.disk.rot(segment, 0, jss::active_header()));
+  ASSERT_TRUE(life.varve({"verify", k_feed_archive}).says("active-not-last"));
+  life.pass(3, k_day_ns / 2);
+  life.settle();
+  EXPECT_EQ(life.segments().front(), segment);
+  EXPECT_FALSE(life.varve({"verify", k_feed_archive}).says("active-not-last"));
 }
 
 TEST(FeedLife, KeepsItsCollectionsIfNoNoteOfTheArchiveNamesThem) {

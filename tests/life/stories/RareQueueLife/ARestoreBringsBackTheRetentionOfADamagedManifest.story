@@ -71,7 +71,7 @@ shows repair by restore
 66 hours pass
 67 time passes
 68 cancel
-69 harm
+69 harm: shortened file in a temporary file
 70 backup
 71 end a run
 72 end a run

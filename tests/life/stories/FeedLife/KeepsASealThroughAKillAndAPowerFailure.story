@@ -36,7 +36,7 @@ operator repair
 32 long outage
 33 crash: kill
 34 crash: power failure
-35 settle: repair
+35 settle
 36 long outage
 37 settle
 38 settle

@@ -2,6 +2,7 @@
 """How week.py runs commands, measures them and checks their answers."""
 import contextlib
 import dataclasses
+import errno
 import hashlib
 import os
 import pathlib
@@ -64,13 +65,17 @@ def free_address() -> str:
 
 
 def link_archive(files: list[pathlib.Path], target: pathlib.Path) -> None:
-    """Sealed segments are never changed in place, so copies can share them."""
+    """Sealed segments are never changed in place, so copies can share them on one mount."""
     target.mkdir()
     for file in files:
-        if file.suffix == ".jss" and file.stat().st_size > 256:
-            os.link(file, target / file.name)
-        else:
-            shutil.copy(file, target)
+        try:
+            if file.suffix == ".jss" and file.stat().st_size > 256:
+                os.link(file, target / file.name)
+                continue
+        except OSError as error:
+            if error.errno != errno.EXDEV:
+                raise
+        shutil.copy(file, target)
 
 
 def block_rows(archive: pathlib.Path) -> dict[pathlib.Path, list[int]]:

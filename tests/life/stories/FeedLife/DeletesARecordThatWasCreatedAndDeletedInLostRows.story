@@ -23,14 +23,14 @@ shows missing file
 18 server outage
 19 database outage
 20 harm: flipped bit in seg_0000000008.jss
-21 database outage
+21 database outage: repair
 22 key
 23 delete rows
 24 crash: power failure
 25 delete rows
 26 key
 27 delete rows
-28 harm: emptied file in seg_0000000009.jss; repair
+28 harm: shortened file in seg_0000000007.jss; repair
 29 crash: power failure
 30 settle
 31 long outage

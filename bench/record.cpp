@@ -14,6 +14,7 @@
 
 #include <array>
 #include <chrono>
+#include <mutex>
 
 #include "bench/harness.hpp"
 #include "http/web_socket.hpp"
@@ -63,6 +64,7 @@ class Feed {
 
   // The events as WebSocket text frames of the v2 stream, from a server whose seqs are `ahead`.
   std::string frames(std::uint64_t first, std::uint64_t count, std::uint64_t ahead = 0) {
+    const std::scoped_lock lock(rendering_);
     std::string out;
     for (std::uint64_t seq = first; seq < first + count; ++seq) {
       const std::size_t head = out.size();
@@ -81,6 +83,7 @@ class Feed {
  private:
   jss::BlockBuilder rows_;
   jss::BlockColumns columns_;
+  std::mutex rendering_;  // guards did_, since each connection has a thread
   std::string did_;
 };
 
@@ -114,11 +117,25 @@ double run_program(std::vector<std::string> words, const std::string& output = "
   return peak_kib / 1024;
 }
 
-using Send = std::function<void(std::string_view)>;
+// False once the client has left.
+using Send = std::function<bool(std::string_view)>;
 
-using Script = std::function<void(const Send&)>;
+// The number is the seq that the client has asked for, or 0.
+using Script = std::function<void(const Send&, std::uint64_t)>;
 
-// Runs `script` for one connection. With `fails`, it then goes down.
+std::uint64_t wanted_seq(const std::string& request) {
+  constexpr std::string_view k_cursor = "cursor=";
+  constexpr std::uint64_t k_min_time_cursor = 1'000'000'000'000'000;
+  const std::size_t at = request.find(k_cursor);
+  if (at == std::string::npos) {
+    return 0;
+  }
+  const std::uint64_t cursor = std::stoull(request.substr(at + k_cursor.size()));
+  return cursor < k_min_time_cursor ? cursor : 0;
+}
+
+// Runs `script` for each stream, because a recorder also opens some to sample a standby's log.
+// With `fails`, the server goes down after the first.
 class ScriptedServer {
  public:
   explicit ScriptedServer(Script script, bool fails = false) {
@@ -131,7 +148,7 @@ class ScriptedServer {
              ::getsockname(listener_, generic, &size) == 0,
          "listen");
     url = "http://127.0.0.1:" + std::to_string(ntohs(address.sin_port));
-    thread_ = std::jthread([this, run = std::move(script), fails] { answer(run, fails); });
+    thread_ = std::jthread([this, run = std::move(script), fails] { accept_all(run, fails); });
   }
   ~ScriptedServer() {
     ::shutdown(listener_, SHUT_RDWR);
@@ -142,18 +159,32 @@ class ScriptedServer {
   std::string url;
 
  private:
-  void answer(const Script& script, bool fails) const {
-    const int client = ::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
-    if (client < 0) {
-      return;
+  void accept_all(const Script& script, bool fails) const {
+    std::vector<std::jthread> connections;
+    while (true) {
+      const int client = ::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
+      if (client < 0) {
+        return;
+      }
+      connections.emplace_back([&, client] {
+        answer(client, script, fails);
+        ::close(client);
+      });
     }
+  }
+
+  void answer(int client, const Script& script, bool fails) const {
     const Send send = [&](std::string_view bytes) {
-      must(::send(client, bytes.data(), bytes.size(), MSG_NOSIGNAL) == std::ssize(bytes), "send");
+      return ::send(client, bytes.data(), bytes.size(), MSG_NOSIGNAL) == std::ssize(bytes);
     };
     std::array<char, 4096> buffer{};
     must(::recv(client, buffer.data(), buffer.size() - 1, 0) > 0, "recv");
     constexpr std::string_view k_key = "Sec-WebSocket-Key: ";
     const std::string head(buffer.data());
+    if (!head.contains(k_key)) {
+      send("HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
+      return;
+    }
     serve::HttpRequest request;
     request.method = "GET";
     request.headers = {{"Connection", "Upgrade"},
@@ -165,14 +196,13 @@ class ScriptedServer {
       reply.append(name).append(": ").append(value).append("\r\n");
     }
     send(reply + "\r\n");
-    script(send);
+    script(send, wanted_seq(head));
     if (fails) {
       ::shutdown(listener_, SHUT_RDWR);
       ::shutdown(client, SHUT_WR);
     }
     while (::recv(client, buffer.data(), buffer.size(), 0) > 0) {
     }
-    ::close(client);
   }
 
   int listener_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -193,7 +223,7 @@ void compare_rates(bench::Runner& runner, Feed& feed, const std::string& directo
   }
   const std::string archive = directory + "/archive";
   const std::string frames = feed.frames(1, k_events);
-  const Script send_all = [&](const Send& send) { send(frames); };
+  const Script send_all = [&](const Send& send, std::uint64_t) { send(frames); };
   const auto record_all = [&] { record(archive, k_events, {ScriptedServer(send_all).url}); };
   const auto record_with_standby = [&] {
     record(archive, k_events, {ScriptedServer(send_all).url, ScriptedServer(send_all).url});
@@ -223,10 +253,13 @@ void measure_memory(bench::Runner& runner, Feed& feed, const std::string& direct
   const auto peak = [&](std::uint64_t count) {
     fs::remove_all(directory + "/archive");
     const auto sender = [&](std::uint64_t first, std::uint64_t last, std::uint64_t ahead) {
-      return [&feed, first, last, ahead](const Send& send) {
+      return [&feed, first, last, ahead](const Send& send, std::uint64_t wanted) {
         constexpr std::uint64_t k_batch = 1000;
-        for (std::uint64_t seq = first; seq <= last; seq += k_batch) {
-          send(feed.frames(seq, k_batch, ahead));
+        const std::uint64_t start = std::max(first + ahead, wanted) - ahead;
+        for (std::uint64_t seq = start; seq <= last; seq += k_batch) {
+          if (!send(feed.frames(seq, k_batch, ahead))) {
+            return;
+          }
         }
       };
     };

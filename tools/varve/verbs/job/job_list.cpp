@@ -230,7 +230,7 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
     table.add({"progress", terminal::printable(job.progress->text)});
   }
   if (job.failure.held) {
-    table.add({"held", "by a salvage or a repair, until `varve job release`"});
+    table.add({"held", "by a salvage, until `varve job release`"});
   }
   if (!job.result_json.empty()) {
     table.add({"result", terminal::printable(job.result_json)});

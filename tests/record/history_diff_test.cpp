@@ -79,6 +79,30 @@ TEST(RecordDifference, RestatesAValueThatHasReturnedButNoneThatIsMerelyListed) {
   }
 }
 
+// The reader may have had the record's creation from the lost rows, but not its second deletion.
+TEST(RecordDifference, DeletesARecordAgainThatReturnedWithinLostRows) {
+  for (const bool has_lost_rows : {false, true}) {
+    const RecordedStory story("ca1 da2");
+    std::vector<TimeSpan> unread;
+    if (has_lost_rows) {
+      unread.push_back({4 * k_diff_hour_us, 7 * k_diff_hour_us});
+    }
+    HistoryDiff diff(*story.archive, {.scope = HistoryScope::of({}),
+                                      .last_seq = 2,
+                                      .incomplete = {},
+                                      .is_partial = true,
+                                      .adds_deletes = true,
+                                      .unread = unread});
+    for (const jss::test::Row& row : parse_story("ca5 da6")) {
+      ASSERT_TRUE(diff.add_fetched(row.event()));
+    }
+    ASSERT_TRUE(diff.compare({}, [] { return false; }));
+    const std::vector<jss::Event> rows = diff.changes.next().value();
+    ASSERT_EQ(rows.size(), has_lost_rows ? 1U : 0U);
+    EXPECT_TRUE(rows.empty() || is_kind(rows[0].kind, jss::Kind::remove));
+  }
+}
+
 // It has one record that the archive no longer has.
 class ReaderOfAnExpiredRecord final : public RepairOrders {
  public:

@@ -7,7 +7,9 @@
 // Without that signal, a snapshot counts only if no flush intervened.
 #include <algorithm>
 
+#include "io/access.hpp"
 #include "io/disk_reserve.hpp"
+#include "io/sync_ancestors.hpp"
 #include "io/watched_file.hpp"
 #include "kladde/read/epoch_pin.hpp"
 #include "kladde/write/store_core.hpp"
@@ -36,6 +38,12 @@ Result<void> load_snapshot(StoreCore& core) {
   return changed_while_read(*core.file, 0);
 }
 
+// A writer that was killed while it created or replaced the file leaves a name that is not durable.
+// A power cut would take it away with all that is acknowledged from now on.
+Result<void> sync_name(io::FileSystem& files, const std::string& path) {
+  return io::sync_parent(files, io::resolve_last_component(files, path));
+}
+
 Result<void> load_for_writing(io::FileSystem& files, Store& store, const StoreCore::Use& use) {
   StoreCore& core = StoreCore::of(store);
   core.signals.hold(k_writer_signal);
@@ -56,6 +64,7 @@ Result<void> load_for_writing(io::FileSystem& files, Store& store, const StoreCo
   VARVE_TRY(core.make_slots(*world));
   // The governing header may not be durable yet: no page may be reused before it is.
   VARVE_TRY(core.file->data_sync());
+  VARVE_TRY(sync_name(files, core.path));
   return core.recover(files, *world, journal, use.defer_fold);
 }
 

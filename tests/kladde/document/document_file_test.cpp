@@ -306,6 +306,41 @@ TEST_F(DocumentFile, KeepingTheEarlierFileSurvivesEveryCrashAndFailingCall) {
   EXPECT_EQ(calls.problems, 0U) << calls.first_problem;
 }
 
+TEST_F(DocumentFile, APowerCutAfterAKilledReplacementLosesNoSavedChange) {
+  struct Killed {};
+  save<First>({"old"});
+  const io::simulated::Image image = files_.image();
+  std::uint64_t kills = 0;
+  for (std::uint64_t nth = 0; kills == nth; ++nth) {
+    io::SimulatedFileSystem files(image, {});
+    files.settle();
+    std::uint64_t syncs = 0;
+    files.set_hook([&](const io::Call& call) {
+      if (call.kind == io::CallKind::directory_sync && syncs++ == nth) {
+        throw Killed();
+      }
+    });
+    try {
+      must(must(Document<First>::open(files, k_path)).purge());
+    } catch (const Killed&) {
+      ++kills;
+    }
+    files.set_hook({});
+    Promises promises(files);
+    auto document = must(Document<First>::open(files, k_path));
+    must(document.root().set({{"new"}}));
+    must(document.close());
+    promises.acknowledge(1);
+    io::for_each_crash(files.recording(), {}, [&](const io::CrashState& state) {
+      const Claim claim{state.marks[0], state.marks[1], !state.is_kill()};
+      const bool is_kept = claim.owed() == 0 || notes_in<First>(*state.restart()) == Notes{"new"};
+      EXPECT_TRUE(is_kept) << "killed at sync " << nth << ", " << to_text(state.selection);
+      return is_kept;
+    });
+  }
+  EXPECT_GT(kills, 0U);
+}
+
 TEST(DocumentBehindALink, TheTargetIsConvertedAndPurged) {
   namespace fs = std::filesystem;
   const varve::test::ScratchDirectory directory;

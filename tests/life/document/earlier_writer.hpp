@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/endian.hpp"
+#include "io/forwarding.hpp"
 #include "io/publish.hpp"
 #include "kladde/document/heap.hpp"
 #include "kladde/write/store_core.hpp"
@@ -21,6 +22,26 @@ template <class T>
 kladde::detail::Location location_of(const Ref<T>& reference) {
   return LocatedRef<T>{reference}.location();
 }
+
+// For opening a document, at which 0.8 did not sync the directory. A story's crash counts that
+// call.
+class FilesWithoutDirectorySyncs final : public io::ForwardingFileSystem {
+ public:
+  using ForwardingFileSystem::ForwardingFileSystem;
+
+  Result<std::unique_ptr<io::Directory>> open_directory(const std::string& path) override {
+    VARVE_ASSIGN(auto directory, inner().open_directory(path));
+    return std::make_unique<UnsyncedDirectory>(std::move(directory));
+  }
+  // The writer's other files, such as a saved header, are made through this.
+  io::FileSystem& anchored() override { return inner().anchored(); }
+
+ private:
+  struct UnsyncedDirectory final : io::ForwardingDirectory {
+    using ForwardingDirectory::ForwardingDirectory;
+    Result<void> sync() override { return {}; }
+  };
+};
 
 inline Result<io::StagedFile> stage(io::Directory& directory, const std::string& name,
                                     const Header& header) {
@@ -90,7 +111,7 @@ inline Result<void> copy_and_compact(io::FileSystem& files, const std::string& p
 
 // `map` is the only one in the document, and a field of its root.
 template <class T, class M>
-Result<void> purge(io::FileSystem& files, Document<T>& document, const Ref<M>& map,
+Result<void> purge(FilesWithoutDirectorySyncs& files, Document<T>& document, const Ref<M>& map,
                    const StoreOptions& options) {
   const kladde::detail::Location place = location_of(map);
   kladde::detail::Heap& heap = *place.heap;
@@ -109,7 +130,7 @@ Result<void> purge(io::FileSystem& files, Document<T>& document, const Ref<M>& m
       VARVE_TRY(heap.pack_slots(slots, heap.slots_of(place.type).slot_bytes));
     }
     const io::SplitPath split = io::split_path(path);
-    VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));
+    VARVE_ASSIGN(const auto directory, files.inner().open_directory(split.parent));
     VARVE_ASSIGN(const bool is_named, core.file->is_at_path());
     if (!is_named) {
       return fail(ErrorCode::invalid_argument, "path", "the path names another file by now");

@@ -95,10 +95,13 @@ class DocumentUsers : public ProductLife {
   void blur(std::set<std::string>& losses) { untraceable_.merge(std::exchange(losses, {})); }
 
   Result<ShopDocument> open_or_create(bool exists) {
-    if (is_earlier_ && !exists) {
+    if (!is_earlier_) {
+      return ShopDocument::open_or_create(disk, k_shop, {}, options_);
+    }
+    if (!exists) {
       VARVE_TRY(earlier_writer::create<Shop>(disk, k_shop));
     }
-    return ShopDocument::open_or_create(disk, k_shop, {}, options_);
+    return ShopDocument::open_or_create(earlier_files_, k_shop, {}, options_);
   }
 
   void open_writer() {
@@ -251,7 +254,8 @@ class DocumentUsers : public ProductLife {
 
   Result<void> call_writer(Result<void> (ShopDocument::*call)()) {
     if (is_earlier_ && call == &ShopDocument::purge) {
-      return earlier_writer::purge(disk, *writer_, writer_->root().field(&Shop::stock), options_);
+      return earlier_writer::purge(earlier_files_, *writer_, writer_->root().field(&Shop::stock),
+                                   options_);
     }
     if (is_earlier_ && call == &ShopDocument::close) {
       return earlier_writer::close(*writer_);
@@ -436,6 +440,7 @@ class DocumentUsers : public ProductLife {
   }
 
   const bool is_earlier_;
+  earlier_writer::FilesWithoutDirectorySyncs earlier_files_{disk};
   const bool repeats_values_;
   kladde::StoreOptions options_;
   std::uint64_t keep_last_ = 1;

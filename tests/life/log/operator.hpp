@@ -292,8 +292,12 @@ class LogOperator {
         }) != 0) {
       life_.note_outcome("records filled");
     }
+    // An unproven record that takes the place of a lost one is announced as of another history.
+    const bool are_replaced =
+        is_unproven && announced.says("may be of another history") &&
+        std::ranges::all_of(lost, [&](std::uint64_t one) { return log_.records.contains(one); });
     VARVE_RULE(loss_is_told,
-               lost.empty() || announced.says("the new log lacks") ||
+               lost.empty() || are_replaced || announced.says("the new log lacks") ||
                    announced.says("possibly its last records"),
                announced.text());
     VARVE_RULE(repair_works, lost.empty() || !is_covered,

@@ -1,0 +1,12 @@
+life log
+seed 201717691
+operator repair
+0 append
+2 append
+3 drop
+5 backup: copy
+6 harm: shortened file in seg_0.bin
+12 append
+28 append
+29 harm: shortened file in seg_0.bin
+finish: consent to unproven data; repair by fill; harmful repair; unproven records of another history

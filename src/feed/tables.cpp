@@ -66,6 +66,19 @@ Result<void> recall_names(FeedOptions& options) {
   return {};
 }
 
+// A new lexicon may have taken the short name, which the database keeps for its earlier type. Both
+// are recorded, because the recorder does not wait for the database.
+void add_earlier_type(const FeedOptions& options, const jss::TableCatalog& catalog,
+                      const std::string& name, serve::NameSet& types) {
+  for (const auto& [type, earlier] : options.database.earlier_names) {
+    const jss::TableSpec* const table = earlier == name ? catalog.find(type) : nullptr;
+    if (table != nullptr && !table->is_retired &&
+        !model::is_fixed_name(name, options.database.source.open.options)) {
+      types.names.insert(type);
+    }
+  }
+}
+
 // Defines the record types that the lexicons have lost, and returns those that have a table. The
 // recorder must not wait for a database that is down, so the archive's list then stands in.
 Result<std::vector<std::string>> recall_retired_types(database::DatabaseOptions& database) {
@@ -190,6 +203,7 @@ Result<void> choose_tables(FeedOptions& options) {
   for (const std::string& name : chosen) {
     if (const jss::TableSpec* const table = catalog->find(name)) {
       types.names.insert(table->collection);
+      add_earlier_type(options, *catalog, name, types);
       warn_of_changed_names(options, *table);
       offer_creation_time(options, *table);
     } else {  // every recording has the events of the table `accounts`

@@ -178,6 +178,18 @@ class AnyDatabase:
         self.db.run(self.statements(said))
         self.assertIn(f"short name; the table play has the records of {OLD}, ", self.feed())
 
+    def test_a_short_name_keeps_its_type_in_a_database_that_is_created_again(self):
+        self.lexicon(PLAY, {"title": TEXT})
+        self.ada.put(PLAY, "a", {"title": PLAY})
+        self.feed("--table", "play")
+        self.lexicon(OLD, {"title": TEXT})
+        self.ada.put(OLD, "a", {"title": OLD})
+        self.assertNotIn("--narrow", self.feed("--table", "play"))
+        self.feed("--table", "play", "--narrow")
+        self.db = self.new_database("again")
+        self.feed("--table", "play")
+        self.assertEqual(self.values("select title from active_play"), [PLAY])
+
     def test_a_name_that_another_type_has_is_explained(self):
         for nsid in OLD, PLAY:
             self.lexicon(nsid, {"title": TEXT})

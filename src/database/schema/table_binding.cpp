@@ -47,6 +47,8 @@ class TableBinder {
     std::string type = is_nsid ? name : stored_type(name);
     if (is_fixed) {
       VARVE_ASSIGN(type, type_that_yields(name));
+    } else if (type.empty()) {
+      VARVE_ASSIGN(type, earlier_type(name));
     }
     if (type.empty()) {
       return {};
@@ -80,16 +82,35 @@ class TableBinder {
       return "";
     }
     if (holder.empty()) {
-      const auto has_it = [&](const auto& table) { return table.second == type; };
-      return std::ranges::any_of(stored_, has_it) ? type : "";
+      return has_table_of(type) ? type : "";
     }
+    VARVE_ASSIGN(const bool is_held, is_current(holder));
+    return is_held ? "" : type;
+  }
+
+  // The type that had the name in a lost database, unless it is a former one; otherwise empty.
+  Result<std::string> earlier_type(const std::string& name) const {
+    for (const auto& [type, earlier] : options_.earlier_names) {
+      if (earlier == name && !has_table_of(type)) {
+        VARVE_ASSIGN(const bool keeps_name, is_current(type));
+        return keeps_name ? type : "";
+      }
+    }
+    return "";
+  }
+
+  bool has_table_of(const std::string& type) const {
+    return std::ranges::any_of(stored_, [&](const auto& table) { return table.second == type; });
+  }
+
+  Result<bool> is_current(const std::string& type) const {
     auto current = definitions_;
     for (const char* const option :
          {model::k_fixed_names_option, model::k_also_valid_option, model::k_retired_types_option}) {
       current.erase(option);
     }
-    VARVE_ASSIGN(const auto tables, model::tables_of_collection(format_, holder, current));
-    return tables.empty() ? type : "";
+    VARVE_ASSIGN(const auto tables, model::tables_of_collection(format_, type, current));
+    return !tables.empty();
   }
 
   // On a first start, a refusal with the advice --prefix serves the user better.

@@ -4,6 +4,7 @@
 //
 //   the command names   the database has        the result
 //   a short name        a table of that name    it keeps its type, if that still has a lexicon
+//   a short name        no such table           its earlier type, if that still has a lexicon
 //   NAME=NSID           anything                that name for that type
 //   an NSID             a table of that type    it keeps its name
 //   an NSID             no such table           its earlier name, or else the short name, or the

@@ -31,6 +31,48 @@ class Repair(RepairTest):
                 self.assertEqual(len(list(self.work.glob(kind + ".before-*Z"))), 1)
                 self.assert_left_alone(store, "--backups", "backups")
 
+    def test_a_failed_backup_of_a_copied_store_hides_none_of_the_original(self):
+        for kind in (*formats(*LOGS), "kladde"):
+            with self.subTest(kind):
+                original, extents = self.backed_up(kind)
+                store = self.work / "copied" / kind
+                store.parent.mkdir(exist_ok=True)
+                copy(original, store)
+                self.damage(store, extents[1])
+                self.varve("backup", store, "--into", "backups", expect=2)
+                self.assertIn("Nothing was lost",
+                              self.repair(store, "--backups", "backups", expect=0)[-1])
+                self.assertEqual(self.records_in(kind, store), ALL)
+
+    def test_a_store_without_a_verified_backup_takes_nothing_of_its_namesake(self):
+        for kind in "tay2", "jss":
+            with self.subTest(kind):
+                self.backed_up(kind)
+                store = self.work / "other" / kind
+                store.parent.mkdir(exist_ok=True)
+                self.make(kind, store, 0)
+                for number in range(20, 24):
+                    self.add(kind, store, number)
+                self.damage_record(kind, store, 1)
+                self.varve("backup", store, "--into", "backups", expect=2)
+                self.repair(store, "--backups", "backups", "--yes", "--accept-unproven", expect=1)
+                self.assertEqual(self.records_in(kind, store), {20, 22, 23})
+
+    def test_a_backup_from_before_a_salvage_does_not_make_later_segments_foreign(self):
+        for kind, marker in ("tay1", "STORE"), ("tay2", "STORE-V2"):
+            with self.subTest(kind):
+                store = self.work / kind
+                self.damage(store, self.make(kind, store, 3)[1])
+                self.varve("backup", store, "--into", "backups", expect=2)
+                self.repair(store, "--yes", expect=1)
+                self.varve("seal", store)
+                self.add(kind, store, 3)
+                for file in store / marker, min(store.rglob("*.tay")):
+                    with file.open("r+b") as opened:
+                        opened.write(bytes(20))
+                self.varve("repair", store, "--backups", "backups", "--yes", expect=None)
+                self.assertEqual(self.records_in(kind, store), {0, 2, 3})
+
     def test_a_loss_needs_consent(self):
         for kind in LOGS:
             with self.subTest(kind):

@@ -6,6 +6,7 @@
 #include <functional>
 #include <iterator>
 #include <map>
+#include <ranges>
 
 #include "base/reasons.hpp"
 #include "engine/backup/backup_name.hpp"
@@ -119,7 +120,8 @@ std::string backed_up_path(const std::string& origin) {
 }
 
 // A store of the same name is taken for this one if it has gone, and its backups ended before
-// those of `origin` began.
+// those of `origin` began. One that is still there may have been copied to `origin`, so its backups
+// count until `origin` has a verified one.
 void add_backups_before_move(io::FileSystem& files, const std::string& origin,
                              std::map<std::string, std::vector<FoundBackup>>& by_origin) {
   const auto own = by_origin.find(origin);
@@ -131,10 +133,17 @@ void add_backups_before_move(io::FileSystem& files, const std::string& origin,
   const auto is_earlier = [&](const FoundBackup& one) {
     return one.created_us < first_us && io::split_path(one.copy.store).name == copy_name(origin);
   };
-  for (const auto& [former, backups] : by_origin) {
+  const auto is_namesake = [&](const auto& one) {
+    return one.first != origin && std::ranges::all_of(one.second, is_earlier);
+  };
+  const bool may_be_copy =
+      std::ranges::count_if(by_origin, is_namesake) == 1 &&
+      std::ranges::all_of(own->second, &FillCopy::is_unverified, &FoundBackup::copy);
+  for (const auto& [former, backups] : by_origin | std::views::filter(is_namesake)) {
     const auto there = files.identity_of(former);
-    if (former != origin && std::ranges::all_of(backups, is_earlier) &&
-        (there ? absolute_origin(files, former) == origin : there.error().system_errno == ENOENT)) {
+    const bool has_moved =
+        there ? absolute_origin(files, former) == origin : there.error().system_errno == ENOENT;
+    if (has_moved || may_be_copy) {
       own->second.insert(own->second.end(), backups.begin(), backups.end());
     }
   }

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <optional>
 #include <utility>
 
@@ -201,13 +202,17 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
     }
     return is_no_store;
   });
-  if (std::ranges::any_of(backups, &StoreBackup::is_of_this_path)) {
+  std::vector<StoreBackup> own;
+  std::vector<StoreBackup> others;
+  std::ranges::partition_copy(backups, std::back_inserter(own), std::back_inserter(others),
+                              &StoreBackup::is_of_this_path);
+  if (std::ranges::any_of(own, &StoreBackup::verified)) {
     return RepairBackups{std::move(backups), false, std::move(passed_over)};
   }
   // The store may have been moved or copied, which only its contents can show.
-  const std::string id = store_id_of(format, files, store);
+  const std::string id = others.empty() ? "" : store_id_of(format, files, store);
   bool is_refuted = false;
-  for (const StoreBackup& backup : backups) {
+  for (const StoreBackup& backup : others) {
     VARVE_ASSIGN(const model::Kinship kinship, kinship_of(format, files, store, backup, options));
     if (kinship == model::Kinship::continued || kinship == model::Kinship::ahead ||
         (!id.empty() && id == store_id_of(format, files, backup.path))) {
@@ -215,11 +220,14 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
     }
     is_refuted = is_refuted || model::is_refuted(kinship);
   }
-  if (is_refuted || backups.empty()) {
-    return refuse_foreign_backups(store, directory);
+  if (is_refuted || others.empty()) {
+    if (own.empty()) {
+      return refuse_foreign_backups(store, directory);
+    }
+    return RepairBackups{std::move(own), false, std::move(passed_over)};
   }
-  const bool is_doubtful = !is_of_moved_store(files, store, backups.front()) &&
-                           !is_copy_of_origin(format, files, store, backups.front(), options);
+  const bool is_doubtful = !is_of_moved_store(files, store, others.front()) &&
+                           !is_copy_of_origin(format, files, store, others.front(), options);
   return RepairBackups{std::move(backups), is_doubtful, std::move(passed_over)};
 }
 

@@ -3,6 +3,7 @@
 // epoch of another name. So only files of the same path are compared.
 #include <algorithm>
 #include <cerrno>
+#include <set>
 
 #include "engine/fill/fill_rules.hpp"
 #include "io/join.hpp"
@@ -72,6 +73,13 @@ Result<Manifest> manifest_in(const model::FillWork& work, const std::string& epo
   return decode_manifest(bytes, manifest) ? Manifest() : manifest;
 }
 
+Result<std::vector<model::LogFile>> segments_in(const model::FillWork& work,
+                                                const std::string& epoch) {
+  const std::string folder = epoch + std::string(k_segments_name) + '/';
+  return work.pair_by_name(folder, folder,
+                           [](std::string_view name) { return segment_id_of(name).has_value(); });
+}
+
 Result<std::vector<model::LogFile>> segments_to_fill(const model::FillWork& work) {
   VARVE_ASSIGN(std::vector<std::string> folders, epoch_folders(work));
   // The current epoch comes last, as the end of the log.
@@ -83,10 +91,7 @@ Result<std::vector<model::LogFile>> segments_to_fill(const model::FillWork& work
   }
   std::vector<model::LogFile> out;
   for (const std::string& epoch : folders) {
-    const std::string folder = epoch + std::string(k_segments_name) + '/';
-    VARVE_ASSIGN(const auto logs, work.pair_by_name(folder, folder, [](std::string_view name) {
-      return segment_id_of(name).has_value();
-    }));
+    VARVE_ASSIGN(const auto logs, segments_in(work, epoch));
     out.insert(out.end(), logs.begin(), logs.end());
   }
   if (std::ranges::all_of(out, [](const model::LogFile& log) { return log.from.empty(); })) {
@@ -96,9 +101,43 @@ Result<std::vector<model::LogFile>> segments_to_fill(const model::FillWork& work
   return out;
 }
 
+// Nullopt if the STORE is missing or damaged.
+Result<std::optional<Id>> id_in_marker(Result<model::FileWindow> marker) {
+  VARVE_TRY(marker);
+  VARVE_ASSIGN(const ByteSpan bytes, marker->at(0, k_store_bytes));
+  Id id{};
+  return decode_store(bytes, id) ? std::nullopt : std::optional(id);
+}
+
+// A salvage can give a Store v1 a new id. If it has lost its STORE since, that of an earlier copy
+// would make its intact segments foreign.
+Result<void> refuse_copy_of_other_id(const model::FillWork& work) {
+  VARVE_ASSIGN(const auto own, id_in_marker(work.in_store(std::string(k_store_name))));
+  if (own) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto copied, id_in_marker(work.in_copy(std::string(k_store_name))));
+  VARVE_ASSIGN(const auto logs, segments_in(work, ""));
+  std::set<Id> named;
+  for (const model::LogFile& log : logs) {
+    VARVE_ASSIGN(model::FileWindow file, work.in_store(log.file));
+    VARVE_ASSIGN(const ByteSpan bytes, file.at(0, k_header_bytes));
+    if (SegmentHeader header; !decode_header(bytes, header)) {
+      named.insert(header.store_id);
+    }
+  }
+  if (copied && !named.empty() && !named.contains(*copied)) {
+    return fail(ErrorCode::invalid_argument, "fill-from", "the copy is of another store");
+  }
+  return {};
+}
+
 Result<std::vector<model::SideFile>> queue_side_files(const model::FillWork& work) {
   using model::SideFile;
   VARVE_ASSIGN(const std::vector<std::string> epochs, epoch_folders(work));
+  if (epochs.empty()) {
+    VARVE_TRY(refuse_copy_of_other_id(work));
+  }
   // Every segment has the store's id, and CURRENT has the manifest's digest.
   std::vector<SideFile> out = {
       {std::string(epochs.empty() ? k_store_name : k_store_v2_name), SideFile::identity}};

@@ -534,7 +534,7 @@ bool lacks_segment_bytes(const Snapshot& snapshot, const Examination& found) {
   const bool is_cut = std::ranges::any_of(found.segments, [&](const Segment& segment) {
     return !segment.footer && &segment != &found.segments.back();
   });
-  return lacks_last_segment(snapshot) ||
+  return lacks_last_segment(snapshot) || lacks_segment_before_end(snapshot, found) ||
          has_problem("zero_byte_segment missing_history base_segment_size") ||
          (found.totals.lost != 0 && (is_cut || has_problem("noncontiguous_ids")));
 }

@@ -166,7 +166,7 @@ void SalvageImpact::find_holes() {
     }
     next = std::max(next, end);
   }
-  is_end_lost_ = lacks_last_segment(snapshot_);
+  is_end_lost_ = lacks_last_segment(snapshot_) || lacks_segment_before_end(snapshot_, found_);
   is_end_doubtful_ = !found_.segments.empty() && found_.segments.back().footer;
   for (const Segment& segment : std::views::reverse(found_.segments)) {
     const std::uint64_t end = segment.runs.empty() ? k_header_bytes : segment.runs.back().end;
@@ -174,7 +174,7 @@ void SalvageImpact::find_holes() {
       (found_.verdict() == Verdict::torn ? is_end_doubtful_ : is_end_lost_) = true;
     }
     // A last segment with nothing but a damaged header does not show where the previous one ended.
-    if (segment.header || segment.footer || !segment.runs.empty()) {
+    if (segment.shows_sequence()) {
       break;
     }
   }

@@ -184,6 +184,20 @@ bool lacks_last_segment(const Snapshot& snapshot) {
                     snapshot.segments.back().id <= snapshot.v2->base_segments().size());
 }
 
+bool lacks_segment_before_end(const Snapshot& snapshot, const Examination& found) {
+  const std::uint64_t last_base = snapshot.v2 ? snapshot.v2->base_segments().size() : 0;
+  for (std::size_t at = found.segments.size(); at-- > 0;) {
+    const Segment& segment = found.segments[at];
+    if (segment.shows_sequence()) {
+      return false;
+    }
+    if (segment.id > std::max(last_base, at > 0 ? found.segments[at - 1].id : 0) + 1) {
+      return true;
+    }
+  }
+  return false;
+}
+
 std::string segment_path_at(const Snapshot& snapshot, const Examination& found, std::size_t index) {
   const std::string& name = segment_at(found, index).name;
   return index < found.segments.size() ? snapshot.segments_prefix + name : name;

@@ -59,6 +59,8 @@ bool explain_damaged_version(const Snapshot& snapshot, const Refusal& refusal, F
 // Whether the segment that a writer would append to is known to be gone, or to have lost even its
 // header, which no crash does. Nothing shows how many records it had.
 bool lacks_last_segment(const Snapshot& snapshot);
+// Whether a segment is gone, and those after it are too damaged to show how many records it had.
+bool lacks_segment_before_end(const Snapshot& snapshot, const Examination& found);
 
 // Jobs and results name a segment by its index in `segments` followed by `older`.
 inline const Segment& segment_at(const Examination& found, std::size_t index) {

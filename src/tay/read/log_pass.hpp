@@ -47,6 +47,7 @@ struct Segment {
   std::vector<LogRun> runs;
 
   std::uint64_t bytes() const { return identity.size_bytes; }
+  bool shows_sequence() const { return header || footer || !runs.empty(); }
 };
 
 // What is known of a segment from an earlier pass: the walk begins at `end`.

@@ -220,8 +220,12 @@ class RepairingOperator {
     const bool fills_refetched_gap = again.is_by("fill") && again.claims_no_harm() &&
                                      again.backup() < done.backup() &&
                                      life_.varve({"gaps", call_.store}).out.contains("refetched");
+    // One copy of a consumer's place was unreadable, and the other one damaged. The second repair
+    // asks before it rewinds that consumer.
+    const bool rewinds_consumer = done.printed.says(".place; check it") && again.is_by("recover") &&
+                                  again.printed.says("has lost its place");
     const bool needs_second = fills_more || offers_listed_gap || fills_manifest || fills_new_hole ||
-                              fills_end || fills_refetched_gap;
+                              fills_end || fills_refetched_gap || rewinds_consumer;
     VARVE_RULE(
         trouble_ends,
         again.end == RepairRun::End::healthy || (needs_second && life_.excuse("two mishaps")),

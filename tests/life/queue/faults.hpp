@@ -153,6 +153,15 @@ class FaultyQueue : public WorkingQueue {
     }
   }
 
+  bool looks_newer(const std::string& segment) {
+    const base::Bytes bytes = disk.get(segment).value_or(base::Bytes());
+    tay::SegmentHeader header;
+    const auto fault = tay::decode_header(
+        base::ByteSpan(bytes).first(std::min(bytes.size(), tay::k_header_bytes)), header);
+    return fault && fault->type == tay::ObjectFault::Class::unsupported &&
+           varve({"verify", k_store}).exit_code == 3;
+  }
+
   void harm() {
     if (damages_.size() == 2 || (!damages_.empty() && !one_in(4))) {
       return;
@@ -171,6 +180,13 @@ class FaultyQueue : public WorkingQueue {
         before ? nightly_.watch(path, [&] { return damage(path, kinds); }) : std::nullopt;
     if (!done) {
       return;
+    }
+    // The checksum shows a flipped version, unless the header has other damage too. No command
+    // touches a store that may be of a later version, so the life could not go on.
+    if (!damages_.empty() && damages_[0].path == path && path.ends_with(".tay") &&
+        looks_newer(path) && excuse("two mishaps")) {
+      must(disk.put(path, *before));
+      disk.settle();
     }
     damages_.push_back(*done);
     const bool is_missing = done->kind == DamageKind::missing_file;

@@ -44,7 +44,7 @@ class WorkingQueue : public ProductLife {
     bool is_cut = false;      // it had a record in the lost end of the last segment
     std::uint64_t executions = 0;
     std::string lock;                          // empty for none
-    std::uint64_t expires_at_ms = tay::k_nil;  // until it has started, or is retried by hand
+    std::uint64_t expires_at_ms = tay::k_nil;  // until it starts, or begins a new cycle
 
     std::uint32_t max_attempts() const { return is_once ? 1 : 3; }
     bool is_live() const { return !is_gone && !tay::is_terminal(state); }
@@ -319,7 +319,11 @@ class WorkingQueue : public ProductLife {
       return;
     }
     if (request(cancels ? "cancel" : "retry", Json::object().set("job_id", id), is_allowed)) {
-      job.expires_at_ms = tay::k_nil;
+      // Only the retry of a discarded job begins a new cycle (docs/spec/tay.md, section 23). A job
+      // can be retryable and expired if a repair has cut the records of its expiry.
+      if (cancels || job.state == State::discarded) {
+        job.expires_at_ms = tay::k_nil;
+      }
       note(cancels ? "cancellation" : "manual retry");
       if (cancels) {
         end(job, State::cancelled);

@@ -190,6 +190,19 @@ class AnyDatabase:
         self.feed("--table", "play")
         self.assertEqual(self.values("select title from active_play"), [PLAY])
 
+    def test_a_rollback_does_not_forget_that_a_history_is_incomplete(self):
+        for nsid in POST, PLAY:
+            self.lexicon(nsid, {"title": TEXT})
+            self.ada.put(nsid, "a", {"title": nsid})
+        self.feed("--table", POST)
+        self.ada.status = "deactivated"  # unannounced, so no event has the account asked again
+        self.feed("--table", POST, "--table", PLAY)
+        self.db.run("drop view active_play; drop table play")
+        self.ada.status = None
+        self.feed("--table", POST)
+        self.feed("--table", POST, "--table", PLAY)
+        self.assertEqual(self.values("select title from active_play"), [PLAY])
+
     def test_a_name_that_another_type_has_is_explained(self):
         for nsid in OLD, PLAY:
             self.lexicon(nsid, {"title": TEXT})

@@ -59,6 +59,12 @@ std::size_t MissingAccounts::count_awaited() const {
       std::ranges::count_if(accounts, [](const auto& one) { return !one.second.is_forgotten; }));
 }
 
+bool MissingAccounts::awaits_other_than(const NameSet& collections) const {
+  return std::ranges::any_of(accounts, [&collections](const auto& one) {
+    return !one.second.is_forgotten && !one.second.collections->without(collections).empty();
+  });
+}
+
 std::string MissingAccounts::text(std::uint64_t history_seq) const {
   std::map<const NameSet*, std::uint64_t> numbers;
   Json scopes = Json::array();

@@ -51,6 +51,8 @@ struct MissingAccounts {
 
   // Those that are not forgotten.
   std::size_t count_awaited() const;
+  // Whether one of those lacks a collection that is not among `collections`.
+  bool awaits_other_than(const NameSet& collections) const;
   // Nullopt if the text is not understood, or relies on rows after `last_seq`, as after a restore.
   static std::optional<MissingAccounts> parse(std::string_view text, std::uint64_t last_seq);
   // `history_seq` is the last row that a history has appended.

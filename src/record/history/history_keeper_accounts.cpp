@@ -10,13 +10,20 @@
 namespace varve::serve {
 
 Result<void> HistoryKeeper::load_accounts(const RemoteOptions& remote) {
+  VARVE_ASSIGN(const std::string text, archive_.read_file(jss::k_accounts_note_name));
+  const auto missing = MissingAccounts::parse(text, counters_.last_seq);
   if (options_.accounts) {
+    // A collection can still be recorded although no account is asked for it, as after a rollback.
+    // Its missing accounts are about to be forgotten, so its history no longer counts as complete.
+    if (missing && missing->awaits_other_than(wanted_.collections)) {
+      HistoryScope complete = covered_;
+      complete.collections.narrow(wanted_.collections);
+      VARVE_TRY(set_covered(std::move(complete)));
+    }
     accounts_ = std::make_unique<AccountHistory>(AccountHistory::Parts{
         world_, archive_, position_, filter_, wanted_, options_, remote, counters_});
     return accounts_->load();
   }
-  VARVE_ASSIGN(const std::string text, archive_.read_file(jss::k_accounts_note_name));
-  const auto missing = MissingAccounts::parse(text, counters_.last_seq);
   if (missing && missing->count_awaited() != 0) {
     options_.notify("warning: the history of " + counted_accounts(missing->count_awaited()) +
                     " is still missing; pass " +

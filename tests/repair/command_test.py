@@ -44,6 +44,22 @@ class Repair(RepairTest):
                               self.repair(store, "--backups", "backups", expect=0)[-1])
                 self.assertEqual(self.records_in(kind, store), ALL)
 
+    def test_logs_of_one_name_that_were_moved_or_copied_together_keep_their_own_backups(self):
+        for how in copy, os.rename:
+            with self.subTest(how.__name__):
+                old, new = self.work / f"{how.__name__}-old", self.work / f"{how.__name__}-new"
+                for node in "ab":
+                    (old / node).mkdir(parents=True)
+                    self.varve("init", "--as", "log", old / node / "log")
+                    self.varve("append", "--lines", old / node / "log",
+                               feed="".join(f"{node}-{text_of(one)}\n" for one in range(3)))
+                    self.varve("backup", old / node / "log", "--into", old / "backups")
+                how(old, new)
+                self.damage_record("arena", new / "a/log", 1)
+                self.varve("backup", new / "a/log", "--into", new / "backups", expect=2)
+                lines = self.repair(new / "a/log", "--backups", new / "backups", expect=0)
+                self.assertIn("Nothing was lost", lines[-1])
+
     def test_a_store_without_a_verified_backup_takes_nothing_of_its_namesake(self):
         for kind in "tay2", "jss":
             with self.subTest(kind):
@@ -72,6 +88,18 @@ class Repair(RepairTest):
                         opened.write(bytes(20))
                 self.varve("repair", store, "--backups", "backups", "--yes", expect=None)
                 self.assertEqual(self.records_in(kind, store), {0, 2, 3})
+
+    def test_a_damaged_header_does_not_hide_the_loss_of_the_segment_before_it(self):
+        for kind in "tay1", "tay2":
+            with self.subTest(kind):
+                store = self.work / kind
+                extents = self.make(kind, store, 6)
+                self.varve("seal", store)
+                (store / extents[3].file).unlink()
+                max(store.rglob("*.tay")).write_bytes(b"x" * 44)
+                lines = self.repair(store, expect=2)
+                self.assertIn("Lost: an unknown number of unlisted jobs", self.consent(lines)[-1])
+                self.assertEqual(self.held(store), 3)
 
     def test_a_loss_needs_consent(self):
         for kind in LOGS:

@@ -6,7 +6,6 @@
 #include <functional>
 #include <iterator>
 #include <map>
-#include <ranges>
 
 #include "base/reasons.hpp"
 #include "engine/backup/backup_name.hpp"
@@ -133,17 +132,14 @@ void add_backups_before_move(io::FileSystem& files, const std::string& origin,
   const auto is_earlier = [&](const FoundBackup& one) {
     return one.created_us < first_us && io::split_path(one.copy.store).name == copy_name(origin);
   };
-  const auto is_namesake = [&](const auto& one) {
-    return one.first != origin && std::ranges::all_of(one.second, is_earlier);
-  };
   const bool may_be_copy =
-      std::ranges::count_if(by_origin, is_namesake) == 1 &&
       std::ranges::all_of(own->second, &FillCopy::is_unverified, &FoundBackup::copy);
-  for (const auto& [former, backups] : by_origin | std::views::filter(is_namesake)) {
+  for (const auto& [former, backups] : by_origin) {
     const auto there = files.identity_of(former);
     const bool has_moved =
         there ? absolute_origin(files, former) == origin : there.error().system_errno == ENOENT;
-    if (has_moved || may_be_copy) {
+    if (former != origin && std::ranges::all_of(backups, is_earlier) &&
+        (has_moved || may_be_copy)) {
       own->second.insert(own->second.end(), backups.begin(), backups.end());
     }
   }

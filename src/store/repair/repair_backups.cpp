@@ -9,7 +9,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
+#include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "base/shell_word.hpp"
@@ -76,6 +78,33 @@ bool is_copy_of_origin(const Format& format, io::FileSystem& files, const std::s
   return kinship == model::Kinship::continued || kinship == model::Kinship::ahead ||
          share_most_pages(files, store, *backup.origin).value_or(false) ||
          share_most_pages(files, store, backup.path).value_or(false);
+}
+
+// Several stores of one name may have been moved or copied together. Drops the backups of those
+// whose contents differ from this one's.
+Result<void> drop_other_namesakes(const Format& format, io::FileSystem& files,
+                                  const std::string& store, const OpenOptions& options,
+                                  std::vector<StoreBackup>& backups) {
+  std::map<std::string, const StoreBackup*> newest;
+  for (const StoreBackup& backup : backups) {
+    if (!backup.is_of_this_path && backup.origin && backup.verified) {
+      newest.emplace(*backup.origin, &backup);
+    }
+  }
+  if (newest.size() < 2) {
+    return {};
+  }
+  std::set<std::string> refuted;
+  for (const auto& [origin, backup] : newest) {
+    VARVE_ASSIGN(const model::Kinship kinship, kinship_of(format, files, store, *backup, options));
+    if (model::is_refuted(kinship)) {
+      refuted.insert(origin);
+    }
+  }
+  std::erase_if(backups, [&refuted](const StoreBackup& one) {
+    return one.origin && refuted.contains(*one.origin);
+  });
+  return {};
 }
 
 }  // namespace
@@ -202,6 +231,7 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
     }
     return is_no_store;
   });
+  VARVE_TRY(drop_other_namesakes(format, files, store, options, backups));
   std::vector<StoreBackup> own;
   std::vector<StoreBackup> others;
   std::ranges::partition_copy(backups, std::back_inserter(own), std::back_inserter(others),

@@ -21,7 +21,8 @@ std::unexpected<Error> refuse(const RepairSubject& store, const Evidence& found,
     return fail(ErrorCode::damaged, "repair", message, store.name);
   };
   std::string choice =
-      "To accept the store as it is, take its next backup. To go back to the backup, run `" +
+      "To accept the store as it is, take its next backup, and rename or delete any older one that "
+      "it warns of. To go back to the backup, run `" +
       restore_command(store.name, store.request, found.other_backup) + '`';
   const auto other = std::ranges::find(store.backups, found.other_backup, &StoreBackup::path);
   if (refusal == Refusal::replaced || refusal == Refusal::diverged) {

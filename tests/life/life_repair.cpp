@@ -224,8 +224,11 @@ class RepairingOperator {
     // asks before it rewinds that consumer.
     const bool rewinds_consumer = done.printed.says(".place; check it") && again.is_by("recover") &&
                                   again.printed.says("has lost its place");
+    // A restored backup has the damage of a spare manifest, of which the first repair has warned.
+    const bool renews_spare = done.is_by("restore") && done.printed.says("bad-spare-manifest") &&
+                              again.is_by("fill") && again.claims_no_harm();
     const bool needs_second = fills_more || offers_listed_gap || fills_manifest || fills_new_hole ||
-                              fills_end || fills_refetched_gap || rewinds_consumer;
+                              fills_end || fills_refetched_gap || rewinds_consumer || renews_spare;
     VARVE_RULE(
         trouble_ends,
         again.end == RepairRun::End::healthy || (needs_second && life_.excuse("two mishaps")),

@@ -119,9 +119,8 @@ std::string backed_up_path(const std::string& origin) {
 }
 
 // A store of the same name is taken for this one if it has gone, and its backups ended before
-// those of `origin` began. One that is still there may have been copied to `origin`, so its backups
-// count until `origin` has a verified one.
-void add_backups_before_move(io::FileSystem& files, const std::string& origin,
+// those of `origin` began.
+void add_backups_before_move(io::FileSystem& files, const std::string& origin, Namesakes namesakes,
                              std::map<std::string, std::vector<FoundBackup>>& by_origin) {
   const auto own = by_origin.find(origin);
   if (own == by_origin.end()) {
@@ -133,6 +132,7 @@ void add_backups_before_move(io::FileSystem& files, const std::string& origin,
     return one.created_us < first_us && io::split_path(one.copy.store).name == copy_name(origin);
   };
   const bool may_be_copy =
+      namesakes == Namesakes::moved_or_copied &&
       std::ranges::all_of(own->second, &FillCopy::is_unverified, &FoundBackup::copy);
   for (const auto& [former, backups] : by_origin) {
     const auto there = files.identity_of(former);
@@ -148,7 +148,8 @@ void add_backups_before_move(io::FileSystem& files, const std::string& origin,
 }  // namespace
 
 Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& files,
-                                          const std::string& store, const std::string& copy) {
+                                          const std::string& store, const std::string& copy,
+                                          Namesakes namesakes) {
   VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(copy));
   const auto own = files.identity_of(store);
   if (!own && own.error().system_errno != ENOENT) {  // a store that is gone still has its backups
@@ -207,7 +208,7 @@ Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& 
            catalogue->created_us});
     }
   }
-  add_backups_before_move(files, origin, by_origin);
+  add_backups_before_move(files, origin, namesakes, by_origin);
   if (by_origin.size() > 1 && !by_origin.contains(origin)) {  // the store may have moved
     std::erase_if(by_origin, [&](const auto& one) {
       return io::split_path(one.second.front().copy.store).name != copy_name(origin);

@@ -2,6 +2,7 @@
 // The two ends of a fill: the copies that a path stands for, and the exact copy that it makes.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -15,10 +16,19 @@ struct FillCopy {
   bool is_unverified = false;  // `backup --into` found it damaged
 };
 
+// Which stores of the same name may have been this one before its first backup.
+enum class Namesakes : std::uint8_t {
+  moved,
+  // Also those that are still there, while this one has no verified backup. The caller must compare
+  // their contents.
+  moved_or_copied,
+};
+
 // The stores that `copy` stands for: itself, the one in a backup, or those in a directory of
 // backups, the newest first. Of several stores' backups, only those of `store` count.
 Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& files,
-                                          const std::string& store, const std::string& copy);
+                                          const std::string& store, const std::string& copy,
+                                          Namesakes namesakes = Namesakes::moved);
 
 // Reads the whole file.
 bool has_unreadable_sector(io::FileSystem& files, const std::string& path);

@@ -103,7 +103,8 @@ std::string two_stores_warning(const std::string& other) {
 Result<std::vector<StoreBackup>> backups_of(const Format& format, io::FileSystem& files,
                                             const std::string& store, const std::string& place) {
   const std::string origin = model::absolute_origin(files, store);
-  VARVE_ASSIGN(const auto copies, model::find_copies(format, files, store, place));
+  VARVE_ASSIGN(const auto copies,
+               model::find_copies(format, files, store, place, model::Namesakes::moved_or_copied));
   VARVE_ASSIGN(const auto history, model::read_history(format.descriptor().entries, files, origin));
   std::vector<StoreBackup> backups;
   for (const model::FillCopy& copy : copies) {

@@ -21,13 +21,26 @@ WORK = NOTE + """
 import asyncio, contextlib, ctypes, fcntl, os, subprocess, sys, time
 from varve.tasks import App, current_job, report_progress
 
+def is_exiting(pid):
+    try:
+        with open(f"/proc/{pid}/stat") as status:
+            return bool(int(status.read().rpartition(") ")[2].split()[6]) & 4)  # PF_EXITING
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
 @contextlib.contextmanager
 def alone(name, key):
-    with open(f"lock-{key or name}", "w") as file:
+    with open(os.open(f"lock-{key or name}", os.O_RDWR | os.O_CREAT, 0o666), "r+") as file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            note("overlap")
+            # The kernel may close a killed process's socket before it releases that one's lock.
+            holder = file.read().strip()
+            if holder and is_exiting(holder):
+                fcntl.flock(file, fcntl.LOCK_EX)
+            else:
+                note("overlap")
+        os.pwrite(file.fileno(), b"%10d" % os.getpid(), 0)
         with open(f"pid-{name}", "w") as out:
             print(os.getpid(), file=out)
         note(f"start {name}")

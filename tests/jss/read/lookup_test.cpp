@@ -184,6 +184,17 @@ TEST_F(JssLookup, AServerTrustsOnlyWhatItLearnedOfTheSameBytesAndKeys) {
   EXPECT_EQ(posts(of_thread(uri('b', 0)), *server), Seqs{2});
 }
 
+TEST_F(JssLookup, LearnedKeysHideNoPunctualCreate) {
+  const auto server = format().descriptor().make_remembering();
+  post("create", 'a', 0, 0);
+  post("create", 'b', 1, 1);
+  write(path_, false, "2");
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_EQ(posts(of_record('a', 0), *server), Seqs{1});
+    EXPECT_EQ(posts(of_record('b', 1), *server), Seqs{2});
+  }
+}
+
 TEST_F(JssLookup, ALookupOfMarkersSaysNothingAboutTheCommitsInItsBlocks) {
   const auto server = format().descriptor().make_remembering();
   add("account", 'a', 0, R"("record":{})");

@@ -11,7 +11,7 @@ import subprocess
 import unittest
 
 from repair_user import ALL, LOGS, RepairTest, contents, remove
-from stores import PAGE, RECORDS, Extent, copy, formats, text_of
+from stores import INIT, PAGE, RECORDS, Extent, copy, formats, text_of
 
 
 class Repair(RepairTest):
@@ -61,18 +61,37 @@ class Repair(RepairTest):
                 self.assertIn("Nothing was lost", lines[-1])
 
     def test_a_store_without_a_verified_backup_takes_nothing_of_its_namesake(self):
-        for kind in "tay2", "jss":
+        for kind in LOGS:
             with self.subTest(kind):
                 self.backed_up(kind)
                 store = self.work / "other" / kind
                 store.parent.mkdir(exist_ok=True)
-                self.make(kind, store, 0)
+                self.varve("init", "--format", *INIT[kind], store)
                 for number in range(20, 24):
                     self.add(kind, store, number)
                 self.damage_record(kind, store, 1)
                 self.varve("backup", store, "--into", "backups", expect=2)
                 self.repair(store, "--backups", "backups", "--yes", "--accept-unproven", expect=1)
                 self.assertEqual(self.records_in(kind, store), {20, 22, 23})
+
+    def test_a_namesake_that_nothing_refutes_does_not_prevent_a_salvage(self):
+        for kind in (*LOGS, "kladde"):
+            with self.subTest(kind):
+                self.varve("init", "--format", *INIT[kind], kind)
+                self.varve("backup", kind, "--into", "backups")
+                store = self.work / "other" / kind
+                store.parent.mkdir(exist_ok=True)
+                self.varve("init", "--format", *INIT[kind], store)
+                for number in range(20, 24):
+                    self.add(kind, store, number)
+                if kind == "kladde":
+                    at = store.read_bytes().index(text_of(20).encode())
+                    self.damage(store, Extent(".", at, at))
+                else:
+                    self.damage_record(kind, store, 0)
+                self.varve("backup", store, "--into", "backups", expect=2)
+                self.repair(store, "--backups", "backups", "--yes", "--accept-unproven", expect=1)
+                self.assertEqual(self.records_in(kind, store), {21, 22, 23})
 
     def test_a_backup_from_before_a_salvage_does_not_make_later_segments_foreign(self):
         for kind, marker in ("tay1", "STORE"), ("tay2", "STORE-V2"):

@@ -139,6 +139,9 @@ class Gatherer {
 
   Result<void> find_candidate() {
     VARVE_ASSIGN(auto first, first_trial());
+    if (keep_to_own_backups(first)) {
+      VARVE_ASSIGN(first, first_trial());
+    }
     now_.verdict = first ? first->report.verdict : Verdict::damaged;
     if (now_.verdict == Verdict::unknown) {
       return {};
@@ -170,6 +173,24 @@ class Gatherer {
       return plan_for_clean_store(ways);
     }
     return plan_for_damage(store_, ways, out_);
+  }
+
+  // A store that has backups of its own does without doubtful ones that gave it no proven byte.
+  // Returns whether any were dropped.
+  bool keep_to_own_backups(const std::optional<model::SalvageTrial>& trial) {
+    const auto is_foreign = [](const StoreBackup& one) { return !one.is_of_this_path; };
+    const auto is_proven = [&](const StoreBackup& one) {
+      return is_foreign(one) && trial &&
+             std::ranges::count(trial->source->outcome().used_copies, one.path) != 0;
+    };
+    if (!store_.are_backups_doubtful || std::ranges::all_of(store_.backups, is_foreign) ||
+        std::ranges::any_of(store_.backups, is_proven)) {
+      return false;
+    }
+    std::erase_if(store_.backups, is_foreign);
+    store_.are_backups_doubtful = false;
+    out_.obstacle = store_.absence;
+    return true;
   }
 
   // Unset if the store is too broken for a salvage.

@@ -221,6 +221,25 @@ TEST(RepairCall, AsksFirstIfOnlyABackupShowsALoss) {
   EXPECT_EQ(plan.harm(), Consequence::Harm::lost);
 }
 
+// The first job is held whether its start, between two damaged records, is kept or set aside.
+TEST(RepairCall, KeepsTheIntactEventsOfAJobThatIsHeldAnyway) {
+  FillStore queue("tay");
+  queue.append(1);
+  queue.append_lines({R"({"type":"started","event":{"at":1000,"attempt":1,"cycle_token":1,)"
+                      R"("expected_revision":1,"job_id":"00000000000000000000000000000002"}})"});
+  queue.append(1);
+  const std::string segment = queue.segment(0);
+  for (const char* const text : {"100002-text", "100003-text"}) {
+    queue.overwrite(segment, queue.content(segment).find(text), "damaged");
+  }
+  const RepairReport report =
+      done(repair(FillStore::k_path, consenting_request(queue.disk, queue.environment, "")));
+  EXPECT_EQ(std::ranges::count(report.consequences, "jobs_held", &Consequence::code), 1);
+  const std::vector<std::string> events = rows_on(queue.format, queue.disk);
+  ASSERT_EQ(events.size(), 2U);
+  EXPECT_TRUE(events.back().contains("started"));
+}
+
 TEST(RepairCall, DoesNotReopenALossThatWasAcceptedAndBackedUp) {
   for (const char* const kind : {"jss", "tay2"}) {
     SCOPED_TRACE(kind);

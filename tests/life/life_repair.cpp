@@ -107,13 +107,22 @@ class RepairingOperator {
     });
   }
 
-  // Whether the repair has done as planned, and then found that a backup has more.
-  static bool only_adds_earlier_loss(const RepairRun& plan, const RepairRun& done) {
+  // Whether the repair has done as planned, but for two notes. It may then have found that a backup
+  // has more. And a dry run takes the leftover of an interrupted swap for the original of an
+  // earlier repair, whereas the repair removes that leftover first.
+  static bool differs_only_in_notes(const RepairRun& plan, const RepairRun& done) {
+    Json::Array planned = *plan.consequences().as_array();
     Json::Array others = *done.consequences().as_array();
     std::erase_if(others,
                   [](const Json& one) { return text_at(one, "code") == "backup_has_more"; });
+    constexpr std::string_view k_earlier_repair = "was repaired or restored after this backup";
+    if (!done.printed.says(k_earlier_repair)) {
+      std::erase_if(planned, [&](const Json& one) {
+        return text_at(one, "message").contains(k_earlier_repair);
+      });
+    }
     const auto text = [](const Json& one) { return one.text(); };
-    return std::ranges::equal(others, *plan.consequences().as_array(), {}, text, text);
+    return std::ranges::equal(others, planned, {}, text, text);
   }
 
   Printed::Command consent_for(const RepairRun& plan) {
@@ -170,7 +179,7 @@ class RepairingOperator {
     }
     VARVE_RULE(told_beforehand,
                plan.consequences().text() == done.consequences().text() ||
-                   (only_adds_earlier_loss(plan, done) && life_.excuse("two mishaps")),
+                   (differs_only_in_notes(plan, done) && life_.excuse("two mishaps")),
                "the repair differs from its plan\n" + both);
     return done;
   }

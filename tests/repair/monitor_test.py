@@ -4,6 +4,7 @@
 import json
 import shlex
 import shutil
+import subprocess
 import unittest
 
 from repair_user import ALL, RepairTest, remove
@@ -65,6 +66,20 @@ class Monitor(RepairTest):
         remove(store)
         (self.work / "moved").rename(store)
         self.monitor(store, 0)
+
+    def test_stores_of_one_name_that_were_created_at_once_are_two_stores(self):
+        stores = [self.work / node / "log" for node in "ab"]
+        births = {"unequal", "at first"}
+        while len(births) > 1:
+            for store in stores:
+                shutil.rmtree(store, ignore_errors=True)
+                store.mkdir(parents=True)
+            births = set(subprocess.check_output(["stat", "-c", "%w", *stores]).splitlines())
+        for store in stores:
+            self.varve("init", "--as", "log", store)
+            self.varve("backup", store, *KEEP)
+        report = json.loads(self.varve("verify", "--max-age", "1h", "--json", "backups").stdout)
+        self.assertEqual([one["origin"] for one in report["stores"]], list(map(str, stores)))
 
     def test_each_advice_for_a_wiped_store_ends_the_failure(self):
         for kind in formats("arena", "tay2", "kladde"):

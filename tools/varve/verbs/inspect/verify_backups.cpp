@@ -15,6 +15,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
 #include "engine/replace/store_history.hpp"
+#include "io/access.hpp"
 #include "io/join.hpp"
 #include "model/missing_product.hpp"
 #include "model/repair_advice.hpp"
@@ -53,6 +54,18 @@ std::optional<model::Changes> changes_between_backups(io::FileSystem& files,
   return model::changes_between(then->history, now->history);
 }
 
+// Whether the files that `entry` has copied are still at its origin, and are not those at `other`.
+// Stores that were created within one tick of the clock would otherwise pass for one that has
+// moved.
+bool has_stayed(io::FileSystem& files, const store::SeriesEntry& entry, const std::string& other) {
+  const io::SplitPath place = io::split_path(entry.origin);
+  const auto home = files.open_directory(place.parent);
+  const auto here = files.identity_of(entry.origin);
+  const auto there = files.identity_of(other);
+  return home && here && !(there && there->same_object(*here)) &&
+         io::birth_of(**home, place.name) == entry.seen.birth;
+}
+
 // Stores of one name differ by their paths. One that was moved keeps its files and continues under
 // its new path, so its earlier backups are not expected to be recent.
 Result<std::vector<MonitoredSeries>> group_backups(io::FileSystem& files,
@@ -76,7 +89,8 @@ Result<std::vector<MonitoredSeries>> group_backups(io::FileSystem& files,
       }
       const auto changes =
           changes_between_backups(files, place, io::join(directory, one.newest.name));
-      return entry.origin.empty() || (changes && !changes->has_unrecorded_change);
+      return entry.origin.empty() || (changes && !changes->has_unrecorded_change &&
+                                      !has_stayed(files, entry, one.newest.origin));
     };
     auto series = std::ranges::find_if(all, has_same_path);
     if (series == all.end()) {

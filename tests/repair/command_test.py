@@ -60,6 +60,43 @@ class Repair(RepairTest):
                 lines = self.repair(new / "a/log", "--backups", new / "backups", expect=0)
                 self.assertIn("Nothing was lost", lines[-1])
 
+    def test_a_moved_or_copied_replica_is_not_restored_from_the_backup_of_another(self):
+        for how in copy, os.rename:
+            with self.subTest(how.__name__):
+                old, new = self.work / f"{how.__name__}-old", self.work / f"{how.__name__}-new"
+                for node in "ab":
+                    (old / node).mkdir(parents=True)
+                    self.varve("init", "--as", "log", old / node / "log")
+                    self.varve("append", "--lines", old / node / "log", feed=text_of(0))
+                self.varve("backup", old / "a/log", "--into", old / "backups")
+                for node in "ab":
+                    self.varve("append", "--lines", old / node / "log",
+                               feed=f"{node}-{text_of(1)}\n{text_of(2)}\n")
+                self.varve("backup", old / "b/log", "--into", old / "backups")
+                how(old, new)
+                self.damage_record("arena", new / "a/log", 1)
+                self.varve("backup", new / "a/log", "--into", new / "backups", expect=2)
+                self.consent(self.repair(new / "a/log", "--backups", new / "backups", expect=2))
+                kept = self.varve("cat", new / "a/log", "--payload", "text").stdout
+                self.assertEqual([text_of(one) in kept for one in range(3)], [True, False, True])
+
+    def test_the_restore_of_a_moved_store_names_its_former_path(self):
+        store, _ = self.backed_up("kladde")
+        moved = self.work / "other/kladde"
+        moved.parent.mkdir()
+        store.rename(moved)
+        os.truncate(moved, 100)
+        lines = self.repair(moved, "--backups", "backups", expect=2)
+        self.assertIn(f"made from {store};", " ".join(" ".join(lines).split()))
+
+    def test_a_restore_that_undoes_a_cancellation_does_not_claim_to_keep_every_record(self):
+        self.varve("init", "--as", "queue", "jobs")
+        job = self.varve("job", "add", "jobs", "--worker", "w").stdout.strip()
+        self.varve("backup", "jobs", "-o", "saved")
+        self.varve("job", "cancel", "jobs", job)
+        lines = self.repair("jobs", "--restore", "saved", "--yes", expect=1)
+        self.assertIn("No job was lost. Held: 1 job.", lines[-1])
+
     def test_a_store_without_a_verified_backup_takes_nothing_of_its_namesake(self):
         for kind in LOGS:
             with self.subTest(kind):

@@ -226,6 +226,12 @@ void warn_of_used_backup(const RepairSubject& store, const StoreBackup& backup, 
                               "the store was repaired or restored after this backup, so records "
                               "that were given up may return; --restore takes another backup"));
   }
+  if (restores && store.request.restore.empty() && !backup.is_of_this_path &&
+      !backup.origin.value_or("").empty()) {
+    plan.passed_over.push_back(model::consequence_of(
+        "follow_up", Bound::exact, 1,
+        "the backup was made from " + *backup.origin + "; check that this store was there"));
+  }
   if (const StoreBackup* const rival = rival_of(store, backup)) {
     plan.passed_over.push_back(
         model::consequence_of("follow_up", Bound::exact, 1, two_stores_warning(rival->path)));

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -139,7 +140,8 @@ class Gatherer {
 
   Result<void> find_candidate() {
     VARVE_ASSIGN(auto first, first_trial());
-    if (keep_to_own_backups(first)) {
+    if (drop_doubtful_backups(first)) {
+      out_.obstacle = store_.absence;
       VARVE_ASSIGN(first, first_trial());
     }
     now_.verdict = first ? first->report.verdict : Verdict::damaged;
@@ -175,22 +177,23 @@ class Gatherer {
     return plan_for_damage(store_, ways, out_);
   }
 
-  // A store that has backups of its own does without doubtful ones that gave it no proven byte.
-  // Returns whether any were dropped.
-  bool keep_to_own_backups(const std::optional<model::SalvageTrial>& trial) {
-    const auto is_foreign = [](const StoreBackup& one) { return !one.is_of_this_path; };
-    const auto is_proven = [&](const StoreBackup& one) {
-      return is_foreign(one) && trial &&
-             std::ranges::count(trial->source->outcome().used_copies, one.path) != 0;
-    };
-    if (!store_.are_backups_doubtful || std::ranges::all_of(store_.backups, is_foreign) ||
-        std::ranges::any_of(store_.backups, is_proven)) {
+  // A store that has backups of its own does without those of each doubtful path that gave it no
+  // proven byte. Returns whether any were dropped.
+  bool drop_doubtful_backups(const std::optional<model::SalvageTrial>& trial) {
+    if (!store_.are_backups_doubtful ||
+        std::ranges::none_of(store_.backups, &StoreBackup::is_of_this_path)) {
       return false;
     }
-    std::erase_if(store_.backups, is_foreign);
+    std::set<std::optional<std::string>> proven;
+    for (const StoreBackup& one : store_.backups) {
+      if (trial && std::ranges::count(trial->source->outcome().used_copies, one.path) != 0) {
+        proven.insert(one.origin);
+      }
+    }
     store_.are_backups_doubtful = false;
-    out_.obstacle = store_.absence;
-    return true;
+    return std::erase_if(store_.backups, [&proven](const StoreBackup& one) {
+             return !one.is_of_this_path && !proven.contains(one.origin);
+           }) != 0;
   }
 
   // Unset if the store is too broken for a salvage.

@@ -81,8 +81,8 @@ bool is_copy_of_origin(const Format& format, io::FileSystem& files, const std::s
 }
 
 // Several stores of one name may have been moved or copied together. Drops the backups of those
-// whose contents differ from this one's.
-Result<void> drop_other_namesakes(const Format& format, io::FileSystem& files,
+// whose contents differ from this one's, and returns whether several of them are left.
+Result<bool> drop_other_namesakes(const Format& format, io::FileSystem& files,
                                   const std::string& store, const OpenOptions& options,
                                   std::vector<StoreBackup>& backups) {
   std::map<std::string, const StoreBackup*> newest;
@@ -92,7 +92,7 @@ Result<void> drop_other_namesakes(const Format& format, io::FileSystem& files,
     }
   }
   if (newest.size() < 2) {
-    return {};
+    return false;
   }
   std::set<std::string> refuted;
   for (const auto& [origin, backup] : newest) {
@@ -104,7 +104,7 @@ Result<void> drop_other_namesakes(const Format& format, io::FileSystem& files,
   std::erase_if(backups, [&refuted](const StoreBackup& one) {
     return one.origin && refuted.contains(*one.origin);
   });
-  return {};
+  return newest.size() - refuted.size() > 1;
 }
 
 }  // namespace
@@ -139,7 +139,9 @@ std::unexpected<Error> refuse_foreign_backups(const std::string& store,
   return fail(ErrorCode::not_a_store, k_foreign_backups_reason,
               "there is no backup here that is known to be of " + store +
                   ", so nothing was changed; check that the volume is mounted, and name a "
-                  "directory of `varve backup --into` or one backup",
+                  "directory of `varve backup --into` or one backup; if the store was moved or "
+                  "copied, pass --backups or --restore a backup whose backup.json has the former "
+                  "path as its `origin`",
               directory);
 }
 
@@ -231,7 +233,8 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
     }
     return is_no_store;
   });
-  VARVE_TRY(drop_other_namesakes(format, files, store, options, backups));
+  VARVE_ASSIGN(const bool is_ambiguous,
+               drop_other_namesakes(format, files, store, options, backups));
   std::vector<StoreBackup> own;
   std::vector<StoreBackup> others;
   std::ranges::partition_copy(backups, std::back_inserter(own), std::back_inserter(others),
@@ -241,6 +244,9 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
   }
   // The store may have been moved or copied, which only its contents can show.
   const std::string id = others.empty() ? "" : store_id_of(format, files, store);
+  if (is_ambiguous && id.empty()) {  // such as replicas, whose first records are equal
+    return RepairBackups{std::move(backups), true, std::move(passed_over)};
+  }
   bool is_refuted = false;
   for (const StoreBackup& backup : others) {
     VARVE_ASSIGN(const model::Kinship kinship, kinship_of(format, files, store, backup, options));

@@ -97,6 +97,8 @@ std::string harm_text(const RepairReport& report, bool is_done) {
     out = fmt::format("No loss is known, but {}.", fmt::join(doubts, ", and "));
   } else if (is_done && model::has_effect(report.consequences, "earlier_loss")) {
     out = "This repair lost no record, but a backup may have more.";
+  } else if (model::has_effect(report.consequences, "jobs_held")) {  // they may lack later events
+    out = is_done ? "No job was lost." : "The repair loses no job.";
   } else if (report.harm() != Harm::none) {
     out = is_done ? "No record was lost." : "The repair loses no record.";
   }

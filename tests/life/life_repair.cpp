@@ -203,8 +203,12 @@ class RepairingOperator {
       return;
     }
     const RepairRun again = parsed(unchanging({"--json", "--dry-run"}));
-    // The first repair has named that older backup, and a fill that is not proven needs consent.
-    const bool fills_more = done.printed.says("earlier_loss") && again.is_by("fill") &&
+    // The first repair has named that older backup, or the segments that the restored one lacks. A
+    // fill that is not proven needs consent.
+    const bool has_warned =
+        done.printed.says("earlier_loss") ||
+        (done.is_by("restore") && done.printed.says("earlier segments are missing"));
+    const bool fills_more = has_warned && again.is_by("fill") &&
                             (again.claims_no_harm() || again.takes_unproven()) &&
                             again.backup() < done.backup();
     const bool offers_listed_gap = again.is_by("fill") && again.takes_unproven() &&

@@ -193,7 +193,7 @@ class DocumentLife final : public DocumentUsers {
       if (!inspect(copy) && !is_among(must(value_at(copy)), possible_)) {
         note("backup shows an older value");
       }
-      if (journal_hit_ && !is_among(must(value_at(copy)), possible_)) {
+      if ((journal_hit_ || writer_) && !is_among(must(value_at(copy)), possible_)) {
         // The writer may still have those changes, and flush them.
         nightly_->note_apparent_loss("damage that ends without a repair");
       }

@@ -89,6 +89,18 @@ class LogConsumer {
   }
   // A command has announced that it may get again what it has taken.
   void allow_repeats() { may_repeat_ = taken_; }
+  // A salvage has turned `old` into the present log. The consumer does not go back for a dropped
+  // record that has returned, nor for one that fills a number which it has skipped as damaged.
+  void keep_passed(const LogModel& old) {
+    for (const auto& [number, payload] : old.records) {
+      const auto filled = log_.records.find(number);
+      if (number < old.first) {
+        pass(payload);
+      } else if (skipped_.contains(payload) && filled != log_.records.end()) {
+        pass(filled->second);
+      }
+    }
+  }
 
   bool is_used;
   std::unique_ptr<arena::Consumer> handle;
@@ -97,6 +109,12 @@ class LogConsumer {
   bool is_overtaken = false;    // by a drop, so that it must fail
 
  private:
+  void pass(const std::string& payload) {
+    if (taken_.insert(payload).second) {
+      may_repeat_.insert(payload);
+    }
+  }
+
   // A batch is full unless the log ends or is damaged, and a retry returns it again.
   Result<std::span<const arena::NumberedRecord>> read_and_retry(std::size_t limit) {
     VARVE_ASSIGN(const auto first, handle->read_batch(limit));
@@ -131,6 +149,7 @@ class LogConsumer {
       life_.note("consumer skips damage");
       for (std::uint64_t number = skipped->first; number < skipped->end; ++number) {
         taken_.insert(log_.records.at(number));
+        skipped_.insert(log_.records.at(number));
       }
     } else if (handle && life_.disk.died()) {
       // As with a commit, a crash may come after the new place was written.
@@ -146,6 +165,7 @@ class LogConsumer {
   LogModel& log_ = now_.model;
   std::set<std::string> taken_;       // payloads
   std::set<std::string> may_repeat_;  // of those
+  std::set<std::string> skipped_;     // of those, as damaged
 };
 
 }  // namespace varve::test

@@ -319,6 +319,9 @@ class LogOperator {
     if (announced.says("ends as after a crash")) {
       now_.nightly.note_apparent_loss("cut end of a log");
     }
+    if (renumbered || has_foreign) {
+      consumer_.keep_passed(old);
+    }
     if (renumbered) {
       life_.note_outcome("salvage with new numbers");
       if (announced.says("repeats up to")) {

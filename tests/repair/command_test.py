@@ -80,6 +80,27 @@ class Repair(RepairTest):
                 kept = self.varve("cat", new / "a/log", "--payload", "text").stdout
                 self.assertEqual([text_of(one) in kept for one in range(3)], [True, False, True])
 
+    def test_a_moved_clone_that_was_rolled_back_gets_no_record_of_another(self):
+        for kind in "jss", "tay2":
+            with self.subTest(kind):
+                common, old, new = (self.work / f"{kind}-{one}" for one in ("1", "old", "new"))
+                self.make(kind, common, 1)
+                for number, node in enumerate("ab", 1):
+                    (old / node).mkdir(parents=True)
+                    copy(common, old / node / kind)
+                    self.add(kind, old / node / kind, number)
+                    self.varve("backup", old / node / kind, "--into", "backups")
+                own = min(self.work.glob(f"backups/{kind}-*"))
+                store = old.rename(new) / "a" / kind
+                remove(store)
+                copy(common, store)
+                self.varve("backup", store, "--into", "backups")
+                consent = "--yes", "--accept-unproven"
+                lines = self.repair(store, "--backups", "backups", *consent, expect=0)
+                self.assertIn("backups from other paths", " ".join(lines))
+                self.repair(store, "--backups", own, *consent, expect=1)
+                self.assertEqual(self.records_in(kind, store), {0, 1})
+
     def test_the_restore_of_a_moved_store_names_its_former_path(self):
         store, _ = self.backed_up("kladde")
         moved = self.work / "other/kladde"

@@ -191,9 +191,16 @@ class Gatherer {
       }
     }
     store_.are_backups_doubtful = false;
-    return std::erase_if(store_.backups, [&proven](const StoreBackup& one) {
-             return !one.is_of_this_path && !proven.contains(one.origin);
-           }) != 0;
+    const std::size_t dropped = std::erase_if(store_.backups, [&proven](const StoreBackup& one) {
+      return !one.is_of_this_path && !proven.contains(one.origin);
+    });
+    if (dropped != 0) {
+      plan_.passed_over.push_back(
+          model::consequence_of("backups_unused", Bound::exact, dropped,
+                                "nothing shows that the backups from other paths are this store's; "
+                                "to use one, pass it to --backups"));
+    }
+    return dropped != 0;
   }
 
   // Unset if the store is too broken for a salvage.

@@ -235,6 +235,9 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
   });
   VARVE_ASSIGN(const bool is_ambiguous,
                drop_other_namesakes(format, files, store, options, backups));
+  if (is_ambiguous) {  // as are replicas and clones, whose first records are equal
+    return RepairBackups{std::move(backups), true, std::move(passed_over)};
+  }
   std::vector<StoreBackup> own;
   std::vector<StoreBackup> others;
   std::ranges::partition_copy(backups, std::back_inserter(own), std::back_inserter(others),
@@ -244,9 +247,6 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
   }
   // The store may have been moved or copied, which only its contents can show.
   const std::string id = others.empty() ? "" : store_id_of(format, files, store);
-  if (is_ambiguous && id.empty()) {  // such as replicas, whose first records are equal
-    return RepairBackups{std::move(backups), true, std::move(passed_over)};
-  }
   bool is_refuted = false;
   for (const StoreBackup& backup : others) {
     VARVE_ASSIGN(const model::Kinship kinship, kinship_of(format, files, store, backup, options));

@@ -209,7 +209,8 @@ Result<JobProtocol::Stop> JobProtocol::stop_job(JobEngine::Index index) {
   if (job.state != JobState::cancelled) {
     VARVE_TRY(engine_.cancel(index));
   }
-  if (job.attempted_at != k_nil) {
+  // A retry forgets the attempts of a discarded job, whose function may have outlasted its timeout.
+  if (job.attempted_at != k_nil || run != runs_.end() || has_absent_stopper) {
     stops_[job.id] = engine_.elapsed_ms() + k_stop_memory_ms;
   }
   if (run != runs_.end()) {

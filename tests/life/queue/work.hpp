@@ -398,7 +398,9 @@ class WorkingQueue : public ProductLife {
     if (held == jobs_.end()) {
       return;
     }
-    if (request("release_jobs", Json::object().set("job_id", all ? Json() : Json(held->first)))) {
+    // A server that was killed before it had renewed the list's copy has sent no reply.
+    if (request("release_jobs", Json::object().set("job_id", all ? Json() : Json(held->first))) &&
+        !disk.died()) {
       note("release");
       for (auto& [id, job] : jobs_) {
         job.is_held = job.is_held && !(job.is_live() && (all || id == held->first));

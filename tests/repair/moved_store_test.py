@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Which backups `varve repair` uses for a store that was moved or copied, or has a namesake."""
+
+import os
+import unittest
+
+from repair_user import ALL, LOGS, RepairTest, remove
+from stores import INIT, Extent, copy, formats, text_of
+
+
+class MovedStore(RepairTest):
+    def test_a_failed_backup_of_a_copied_store_hides_none_of_the_original(self):
+        for kind in (*formats(*LOGS), "kladde"):
+            with self.subTest(kind):
+                original, extents = self.backed_up(kind)
+                store = self.work / "copied" / kind
+                store.parent.mkdir(exist_ok=True)
+                copy(original, store)
+                self.damage(store, extents[1])
+                self.varve("backup", store, "--into", "backups", expect=2)
+                self.assertIn("Nothing was lost",
+                              self.repair(store, "--backups", "backups", expect=0)[-1])
+                self.assertEqual(self.records_in(kind, store), ALL)
+
+    def test_logs_of_one_name_that_were_moved_or_copied_together_keep_their_own_backups(self):
+        for how in copy, os.rename:
+            with self.subTest(how.__name__):
+                old, new = self.work / f"{how.__name__}-old", self.work / f"{how.__name__}-new"
+                for node in "ab":
+                    (old / node).mkdir(parents=True)
+                    self.varve("init", "--as", "log", old / node / "log")
+                    self.varve("append", "--lines", old / node / "log",
+                               feed="".join(f"{node}-{text_of(one)}\n" for one in range(3)))
+                    self.varve("backup", old / node / "log", "--into", old / "backups")
+                how(old, new)
+                self.damage_record("arena", new / "a/log", 1)
+                self.varve("backup", new / "a/log", "--into", new / "backups", expect=2)
+                lines = self.repair(new / "a/log", "--backups", new / "backups", expect=0)
+                self.assertIn("Nothing was lost", lines[-1])
+
+    def test_a_moved_or_copied_replica_is_not_restored_from_the_backup_of_another(self):
+        for how in copy, os.rename:
+            with self.subTest(how.__name__):
+                old, new = self.work / f"{how.__name__}-old", self.work / f"{how.__name__}-new"
+                for node in "ab":
+                    (old / node).mkdir(parents=True)
+                    self.varve("init", "--as", "log", old / node / "log")
+                    self.varve("append", "--lines", old / node / "log", feed=text_of(0))
+                self.varve("backup", old / "a/log", "--into", old / "backups")
+                for node in "ab":
+                    self.varve("append", "--lines", old / node / "log",
+                               feed=f"{node}-{text_of(1)}\n{text_of(2)}\n")
+                self.varve("backup", old / "b/log", "--into", old / "backups")
+                how(old, new)
+                self.damage_record("arena", new / "a/log", 1)
+                self.varve("backup", new / "a/log", "--into", new / "backups", expect=2)
+                self.consent(self.repair(new / "a/log", "--backups", new / "backups", expect=2))
+                kept = self.varve("cat", new / "a/log", "--payload", "text").stdout
+                self.assertEqual([text_of(one) in kept for one in range(3)], [True, False, True])
+
+    def test_a_moved_clone_that_was_rolled_back_gets_no_record_of_another(self):
+        for kind in "jss", "tay2":
+            with self.subTest(kind):
+                common, old, new = (self.work / f"{kind}-{one}" for one in ("1", "old", "new"))
+                self.make(kind, common, 1)
+                for number, node in enumerate("ab", 1):
+                    (old / node).mkdir(parents=True)
+                    copy(common, old / node / kind)
+                    self.add(kind, old / node / kind, number)
+                    self.varve("backup", old / node / kind, "--into", "backups")
+                own = min(self.work.glob(f"backups/{kind}-*"))
+                store = old.rename(new) / "a" / kind
+                remove(store)
+                copy(common, store)
+                self.varve("backup", store, "--into", "backups")
+                consent = "--yes", "--accept-unproven"
+                lines = self.repair(store, "--backups", "backups", *consent, expect=0)
+                self.assertIn("backups from other paths", " ".join(lines))
+                self.repair(store, "--backups", own, *consent, expect=1)
+                self.assertEqual(self.records_in(kind, store), {0, 1})
+
+    def test_the_restore_of_a_moved_store_names_its_former_path(self):
+        store, _ = self.backed_up("kladde")
+        moved = self.work / "other/kladde"
+        moved.parent.mkdir()
+        store.rename(moved)
+        os.truncate(moved, 100)
+        lines = self.repair(moved, "--backups", "backups", expect=2)
+        self.assertIn(f"made from {store};", " ".join(" ".join(lines).split()))
+
+    def test_a_store_without_a_verified_backup_takes_nothing_of_its_namesake(self):
+        for kind in LOGS:
+            with self.subTest(kind):
+                self.backed_up(kind)
+                store = self.work / "other" / kind
+                store.parent.mkdir(exist_ok=True)
+                self.varve("init", "--format", *INIT[kind], store)
+                for number in range(20, 24):
+                    self.add(kind, store, number)
+                self.damage_record(kind, store, 1)
+                self.varve("backup", store, "--into", "backups", expect=2)
+                self.repair(store, "--backups", "backups", "--yes", "--accept-unproven", expect=1)
+                self.assertEqual(self.records_in(kind, store), {20, 22, 23})
+
+    def test_a_namesake_that_nothing_refutes_does_not_prevent_a_salvage(self):
+        for kind in (*LOGS, "kladde"):
+            with self.subTest(kind):
+                self.varve("init", "--format", *INIT[kind], kind)
+                self.varve("backup", kind, "--into", "backups")
+                store = self.work / "other" / kind
+                store.parent.mkdir(exist_ok=True)
+                self.varve("init", "--format", *INIT[kind], store)
+                for number in range(20, 24):
+                    self.add(kind, store, number)
+                if kind == "kladde":
+                    at = store.read_bytes().index(text_of(20).encode())
+                    self.damage(store, Extent(".", at, at))
+                else:
+                    self.damage_record(kind, store, 0)
+                self.varve("backup", store, "--into", "backups", expect=2)
+                self.repair(store, "--backups", "backups", "--yes", "--accept-unproven", expect=1)
+                self.assertEqual(self.records_in(kind, store), {21, 22, 23})
+
+
+if __name__ == "__main__":
+    unittest.main()

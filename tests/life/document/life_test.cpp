@@ -195,7 +195,11 @@ class DocumentLife final : public DocumentUsers {
       }
       if ((journal_hit_ || writer_) && !is_among(must(value_at(copy)), possible_)) {
         // The writer may still have those changes, and flush them.
-        nightly_->note_apparent_loss("damage that ends without a repair");
+        if (journal_hit_) {
+          nightly_->note_apparent_loss("damage that ends without a repair");
+        } else {
+          nightly_->note_false_loss("flush after a lost header");
+        }
       }
       is_replaced_ = is_purged_ = false;
       backups_[listed.front().name] = must(value_at(copy)).payloads();

@@ -1,7 +1,7 @@
 life saved-document
 seed 186728937
 operator verify
-shows limit: damage that ends without a repair
+shows known failure: flush after a lost header
 19 change: created
 23 change
 24 change

@@ -22,6 +22,29 @@ class MovedStore(RepairTest):
                               self.repair(store, "--backups", "backups", expect=0)[-1])
                 self.assertEqual(self.records_in(kind, store), ALL)
 
+    def test_a_store_that_was_moved_twice_keeps_the_backups_of_both_former_paths(self):
+        def move_to_another_disk(source, target):
+            copy(source, target)
+            remove(source)
+
+        for kind in (*formats(*LOGS), "kladde"):
+            for how in os.rename, move_to_another_disk:
+                with self.subTest(kind=kind, how=how.__name__):
+                    home = self.work / f"{kind}-{how.__name__}"
+                    paths = [home / place / kind for place in "abc"]
+                    for path in paths:
+                        path.parent.mkdir(parents=True)
+                    self.make(kind, paths[0], 1)
+                    for number in 1, 2:
+                        self.add(kind, paths[number - 1], number)
+                        self.varve("backup", paths[number - 1], "--into", home / "backups")
+                        how(paths[number - 1], paths[number])
+                    store = paths[-1]
+                    os.truncate(store if kind == "kladde" else self.segment_of(kind, store), 100)
+                    self.varve("backup", store, "--into", home / "backups", expect=None)
+                    self.consent(self.repair(store, "--backups", home / "backups", expect=2))
+                    self.assertEqual(self.records_in(kind, store), {0, 1, 2})
+
     def test_logs_of_one_name_that_were_moved_or_copied_together_keep_their_own_backups(self):
         for how in copy, os.rename:
             with self.subTest(how.__name__):

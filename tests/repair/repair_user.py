@@ -38,10 +38,12 @@ class RepairTest(StoreTest):
         with open(store / extent.file if store.is_dir() else store, "r+b") as file:
             os.pwrite(file.fileno(), b"damaged!", extent.begin + 100)
 
-    def damage_record(self, kind, store, number):
+    def segment_of(self, kind, store):
         """In a store with one segment."""
-        pattern = {"arena": "seg_0.bin", "jss": "*.jss"}.get(kind, "*.tay")
-        segment = max(store.rglob(pattern))
+        return max(store.rglob({"arena": "seg_0.bin", "jss": "*.jss"}.get(kind, "*.tay")))
+
+    def damage_record(self, kind, store, number):
+        segment = self.segment_of(kind, store)
         start = b"\x28\xb5\x2f\xfd" if kind == "jss" else b"record-"  # of a zstd frame
         at = list(re.finditer(re.escape(start), contents(segment)[segment]))[number].start()
         self.damage(store, Extent(segment, at, at))

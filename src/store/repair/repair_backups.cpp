@@ -80,6 +80,19 @@ bool is_copy_of_origin(const Format& format, io::FileSystem& files, const std::s
          share_most_pages(files, store, backup.path).value_or(false);
 }
 
+// Whether backups from two paths cannot both be of one store that was moved or copied in between.
+Result<bool> are_of_two_stores(const Format& format, io::FileSystem& files, const StoreBackup& one,
+                               const StoreBackup& other, const OpenOptions& options) {
+  if (one.seen.coexisted_with(other.seen)) {
+    return true;
+  }
+  const auto [older, newer] =
+      one.created_us < other.created_us ? std::pair(&one, &other) : std::pair(&other, &one);
+  VARVE_ASSIGN(const model::Kinship kinship,
+               kinship_of(format, files, newer->path, *older, options));
+  return model::is_refuted(kinship);
+}
+
 // Several stores of one name may have been moved or copied together. Drops the backups of those
 // whose contents differ from this one's, and returns whether several of them are left.
 Result<bool> drop_other_namesakes(const Format& format, io::FileSystem& files,
@@ -95,16 +108,25 @@ Result<bool> drop_other_namesakes(const Format& format, io::FileSystem& files,
     return false;
   }
   std::set<std::string> refuted;
+  std::vector<const StoreBackup*> left;
+  bool are_several_left = false;
   for (const auto& [origin, backup] : newest) {
     VARVE_ASSIGN(const model::Kinship kinship, kinship_of(format, files, store, *backup, options));
     if (model::is_refuted(kinship)) {
       refuted.insert(origin);
+      continue;
     }
+    for (const StoreBackup* const other : left) {
+      if (!are_several_left) {
+        VARVE_ASSIGN(are_several_left, are_of_two_stores(format, files, *backup, *other, options));
+      }
+    }
+    left.push_back(backup);
   }
   std::erase_if(backups, [&refuted](const StoreBackup& one) {
     return one.origin && refuted.contains(*one.origin);
   });
-  return newest.size() - refuted.size() > 1;
+  return are_several_left;
 }
 
 }  // namespace

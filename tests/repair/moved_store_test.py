@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Which backups `varve repair` uses for a store that was moved or copied, or has a namesake."""
 
+import itertools
 import os
+import tempfile
 import unittest
+from pathlib import Path
 
 from repair_user import ALL, LOGS, RepairTest, remove
 from stores import INIT, Extent, copy, formats, text_of
@@ -44,6 +47,26 @@ class MovedStore(RepairTest):
                     self.varve("backup", store, "--into", home / "backups", expect=None)
                     self.consent(self.repair(store, "--backups", home / "backups", expect=2))
                     self.assertEqual(self.records_in(kind, store), {0, 1, 2})
+
+    def test_a_store_finds_the_backups_of_all_its_former_paths_and_names(self):
+        journeys = ("a/one", "a/two"), ("a/one", "a/two", "a/three"), ("a/one", "b/one", "c/one")
+        for kind, journey, after_a_night in itertools.product(
+                (*formats(*LOGS), "kladde"), journeys, (False, True)):
+            with self.subTest(kind=kind, journey=journey, after_a_night=after_a_night):
+                home = Path(tempfile.mkdtemp(dir=self.work))
+                for place in "abc":
+                    (home / place).mkdir()
+                store = home / journey[0]
+                extents = self.make(kind, store)
+                for path in journey[1:]:
+                    self.varve("backup", store, "--into", home / "backups")
+                    store = store.rename(home / path)
+                self.damage(store, extents[1])
+                if after_a_night:
+                    self.varve("backup", store, "--into", home / "backups", expect=2)
+                lines = self.repair(store, "--backups", home / "backups", expect=0)
+                self.assertIn("Nothing was lost", lines[-1])
+                self.assertEqual(self.records_in(kind, store), ALL)
 
     def test_logs_of_one_name_that_were_moved_or_copied_together_keep_their_own_backups(self):
         for how in copy, os.rename:

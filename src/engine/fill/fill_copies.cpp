@@ -6,6 +6,7 @@
 #include <functional>
 #include <iterator>
 #include <map>
+#include <set>
 
 #include "base/reasons.hpp"
 #include "engine/backup/backup_name.hpp"
@@ -15,6 +16,7 @@
 #include "engine/fill/fill_rules.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/piece.hpp"
+#include "engine/replace/event_journal.hpp"
 #include "io/hard_link.hpp"
 #include "io/join.hpp"
 
@@ -90,7 +92,10 @@ struct FoundBackup {
   FillCopy copy;
   std::optional<BackupName> name;
   std::uint64_t created_us = 0;
+  std::uint64_t birth = 0;  // of the store's files; see io::birth_of()
 };
+
+using BackupsByOrigin = std::map<std::string, std::vector<FoundBackup>>;
 
 bool is_unverified(const std::string& backup) {
   return io::split_path(backup).name.ends_with(k_unverified_suffix);
@@ -98,8 +103,9 @@ bool is_unverified(const std::string& backup) {
 
 // The numbers of a series count, whatever the clock did. Other names say nothing about age.
 std::vector<FillCopy> newest_first(std::vector<FoundBackup> backups) {
-  const bool is_series =
-      std::ranges::all_of(backups, [](const FoundBackup& one) { return one.name.has_value(); });
+  const bool is_series = std::ranges::all_of(backups, [&backups](const FoundBackup& one) {
+    return one.name && one.name->stem == backups.front().name->stem;
+  });
   std::ranges::stable_sort(backups, std::greater(), [is_series](const FoundBackup& one) {
     return is_series ? one.name->number : one.created_us;
   });
@@ -118,31 +124,54 @@ std::string backed_up_path(const std::string& origin) {
              : io::join(place.parent, place.name.substr(0, at));
 }
 
+// Whether the store at `origin` may be the one that was at `former`.
+bool has_left(io::FileSystem& files, const std::string& former, const std::string& origin) {
+  const auto there = files.identity_of(former);
+  return there ? absolute_origin(files, former) == origin : there.error().system_errno == ENOENT;
+}
+
+// The paths at which the store's own files were backed up before they were moved or renamed. Stores
+// that were created together can have one birth, so those with its name come first.
+std::set<std::string> former_paths(io::FileSystem& files, const std::string& origin,
+                                   std::uint64_t birth, const BackupsByOrigin& by_origin) {
+  std::set<std::string> all;
+  std::set<std::string> with_its_name;
+  for (const auto& [former, backups] : by_origin) {
+    if (birth != 0 && former != origin && has_left(files, former, origin) &&
+        std::ranges::count(backups, birth, &FoundBackup::birth) != 0) {
+      all.insert(former);
+      if (copy_name(former) == copy_name(origin)) {
+        with_its_name.insert(former);
+      }
+    }
+  }
+  return with_its_name.empty() ? all : with_its_name;
+}
+
 // A store of the same name is taken for this one if it has gone, and its backups ended before
 // those of `origin` began.
-void add_backups_before_move(io::FileSystem& files, const std::string& origin, Namesakes namesakes,
-                             std::map<std::string, std::vector<FoundBackup>>& by_origin) {
-  const auto own = by_origin.find(origin);
-  if (own == by_origin.end()) {
-    return;
-  }
+Result<void> add_backups_before_move(io::FileSystem& files, const std::string& origin,
+                                     Namesakes namesakes, BackupsByOrigin& by_origin) {
+  auto own = by_origin.contains(origin) ? by_origin[origin] : std::vector<FoundBackup>();
   const std::uint64_t first_us =
-      std::ranges::min_element(own->second, {}, &FoundBackup::created_us)->created_us;
+      own.empty() ? 0 : std::ranges::min_element(own, {}, &FoundBackup::created_us)->created_us;
   const auto is_earlier = [&](const FoundBackup& one) {
     return one.created_us < first_us && io::split_path(one.copy.store).name == copy_name(origin);
   };
-  const bool may_be_copy =
-      namesakes == Namesakes::moved_or_copied &&
-      std::ranges::all_of(own->second, &FillCopy::is_unverified, &FoundBackup::copy);
+  const bool may_be_copy = namesakes == Namesakes::moved_or_copied &&
+                           std::ranges::all_of(own, &FillCopy::is_unverified, &FoundBackup::copy);
+  VARVE_ASSIGN(const std::uint64_t birth, may_be_copy ? birth_at(files, origin) : 0);
+  const std::set<std::string> its_own = former_paths(files, origin, birth, by_origin);
   for (const auto& [former, backups] : by_origin) {
-    const auto there = files.identity_of(former);
-    const bool has_moved =
-        there ? absolute_origin(files, former) == origin : there.error().system_errno == ENOENT;
-    if (former != origin && std::ranges::all_of(backups, is_earlier) &&
-        (has_moved || may_be_copy)) {
-      own->second.insert(own->second.end(), backups.begin(), backups.end());
+    if (its_own.contains(former) || (former != origin && std::ranges::all_of(backups, is_earlier) &&
+                                     (may_be_copy || has_left(files, former, origin)))) {
+      own.insert(own.end(), backups.begin(), backups.end());
     }
   }
+  if (!own.empty()) {
+    by_origin[origin] = std::move(own);
+  }
+  return {};
 }
 
 }  // namespace
@@ -190,7 +219,7 @@ Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& 
   if (backed_up_path(origin) != origin && std::ranges::none_of(places, is_own)) {
     origin = backed_up_path(origin);
   }
-  std::map<std::string, std::vector<FoundBackup>> by_origin;
+  BackupsByOrigin by_origin;
   for (const std::string& place : places) {
     const auto catalogue = read_catalogue(files, place);
     if (!catalogue || (catalogue->valid && catalogue->format != format.name())) {
@@ -205,10 +234,11 @@ Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& 
       by_origin[is_inside ? origin : catalogue->origin].push_back(
           {{saved, is_unverified(place)},
            parse_backup_name(io::split_path(place).name),
-           catalogue->created_us});
+           catalogue->created_us,
+           catalogue->history.birth});
     }
   }
-  add_backups_before_move(files, origin, namesakes, by_origin);
+  VARVE_TRY(add_backups_before_move(files, origin, namesakes, by_origin));
   if (by_origin.size() > 1 && !by_origin.contains(origin)) {  // the store may have moved
     std::erase_if(by_origin, [&](const auto& one) {
       return io::split_path(one.second.front().copy.store).name != copy_name(origin);

@@ -19,8 +19,8 @@ struct FillCopy {
 // Which stores of the same name may have been this one before its first backup.
 enum class Namesakes : std::uint8_t {
   moved,
-  // Also those that are still there, while this one has no verified backup. The caller must compare
-  // their contents.
+  // While this one has no verified backup, also those that are still there, and its own files under
+  // other names. The caller must compare their contents.
   moved_or_copied,
 };
 

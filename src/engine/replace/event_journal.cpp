@@ -97,17 +97,6 @@ std::string pending_journal(const std::string& store) {
   return journal_beside(store).append(k_pending_suffix);
 }
 
-// 0 if it is unknown, or if there is nothing at `path`.
-Result<std::uint64_t> birth_at(io::FileSystem& files, const std::string& path) {
-  const io::SplitPath place = io::split_path(path);
-  const auto parent = files.open_directory(place.parent);
-  if (!parent && is_absent_or_private(parent.error())) {
-    return 0;
-  }
-  VARVE_TRY(parent);
-  return io::birth_of(**parent, place.name);
-}
-
 // Nullopt if there is no such file.
 Result<std::optional<ParsedJournal>> read_journal_file(io::FileSystem& files,
                                                        const std::string& path) {
@@ -194,6 +183,16 @@ Result<void> settle_pending_journal(io::FileSystem& files, const std::string& st
 }
 
 }  // namespace
+
+Result<std::uint64_t> birth_at(io::FileSystem& files, const std::string& path) {
+  const io::SplitPath place = io::split_path(path);
+  const auto parent = files.open_directory(place.parent);
+  if (!parent && is_absent_or_private(parent.error())) {
+    return 0;
+  }
+  VARVE_TRY(parent);
+  return io::birth_of(**parent, place.name);
+}
 
 std::string journal_text(std::span<const StoreEvent> events) {
   std::string text;

@@ -10,6 +10,7 @@
 // Only replace_whole() writes them. No backup copies them; its catalogue has the events instead.
 #pragma once
 
+#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
@@ -28,6 +29,9 @@ struct ParsedJournal {
   bool is_damaged = false;
 };
 ParsedJournal parse_journal(std::string_view text);
+
+// The io::birth_of() of `path`; 0 if it is unknown, or if there is nothing there.
+Result<std::uint64_t> birth_at(io::FileSystem& files, const std::string& path);
 
 // Of the store at `store`, which has no links in it and need not exist. It includes the events that
 // earlier releases have left traces of (legacy_notes.hpp). Fails only for an error of the system.

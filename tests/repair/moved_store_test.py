@@ -68,6 +68,19 @@ class MovedStore(RepairTest):
                 self.assertIn("Nothing was lost", lines[-1])
                 self.assertEqual(self.records_in(kind, store), ALL)
 
+    def test_a_renamed_store_finds_its_backups_among_those_of_its_successor(self):
+        for kind in (*formats(*LOGS), "kladde"):
+            with self.subTest(kind):
+                path, extents = self.backed_up(kind)
+                store = path.rename(self.work / f"old-{kind}")
+                self.varve("init", "--format", *INIT[kind], path)
+                self.varve("backup", path, "--into", "backups")
+                self.damage(store, extents[1])
+                self.varve("backup", store, "--into", "backups", expect=2)
+                self.assertIn("Nothing was lost",
+                              self.repair(store, "--backups", "backups", expect=0)[-1])
+                self.assertEqual(self.records_in(kind, store), ALL)
+
     def test_logs_of_one_name_that_were_moved_or_copied_together_keep_their_own_backups(self):
         for how in copy, os.rename:
             with self.subTest(how.__name__):

@@ -137,8 +137,9 @@ std::set<std::string> former_paths(io::FileSystem& files, const std::string& ori
   std::set<std::string> all;
   std::set<std::string> with_its_name;
   for (const auto& [former, backups] : by_origin) {
-    if (birth != 0 && former != origin && has_left(files, former, origin) &&
-        std::ranges::count(backups, birth, &FoundBackup::birth) != 0) {
+    if (birth != 0 && former != origin &&
+        std::ranges::count(backups, birth, &FoundBackup::birth) != 0 &&
+        (has_left(files, former, origin) || birth_at(files, former).value_or(birth) != birth)) {
       all.insert(former);
       if (copy_name(former) == copy_name(origin)) {
         with_its_name.insert(former);
@@ -163,8 +164,13 @@ Result<void> add_backups_before_move(io::FileSystem& files, const std::string& o
   VARVE_ASSIGN(const std::uint64_t birth, may_be_copy ? birth_at(files, origin) : 0);
   const std::set<std::string> its_own = former_paths(files, origin, birth, by_origin);
   for (const auto& [former, backups] : by_origin) {
-    if (its_own.contains(former) || (former != origin && std::ranges::all_of(backups, is_earlier) &&
-                                     (may_be_copy || has_left(files, former, origin)))) {
+    if (its_own.contains(former)) {
+      // If another store has taken the path, that one's backups have it too.
+      const bool is_vacant = has_left(files, former, origin);
+      std::ranges::copy_if(backups, std::back_inserter(own),
+                           [&](const FoundBackup& one) { return is_vacant || one.birth == birth; });
+    } else if (former != origin && std::ranges::all_of(backups, is_earlier) &&
+               (may_be_copy || has_left(files, former, origin))) {
       own.insert(own.end(), backups.begin(), backups.end());
     }
   }

@@ -11,7 +11,76 @@ from repair_user import ALL, LOGS, RepairTest, remove
 from stores import INIT, Extent, copy, formats, text_of
 
 
+def move_to_another_disk(source, target):
+    copy(source, target)
+    remove(source)
+
+
 class MovedStore(RepairTest):
+    def backed_up_at(self, kind, store, numbers):
+        store.parent.mkdir()
+        self.varve("init", "--format", *INIT[kind], store)
+        for number in numbers:
+            self.add(kind, store, number)
+        self.varve("backup", store, "--into", store.parent.parent / "backups")
+        return store
+
+    def assert_restored_after_destruction(self, kind, store, after_a_night=True):
+        """No record is left by which the store could be compared with a backup."""
+        backups = store.parent / "backups"
+        os.truncate(store if kind == "kladde" else self.segment_of(kind, store), 100)
+        if after_a_night:
+            self.varve("backup", store, "--into", backups, expect=None)
+        self.consent(self.repair(store, "--backups", backups, expect=2))
+        self.assertEqual(self.records_in(kind, store), {0, 1})
+
+    def test_a_link_at_the_former_path_hides_no_backup(self):
+        for kind, how, after_a_night in itertools.product(
+                (*formats(*LOGS), "kladde"), (os.rename, move_to_another_disk), (False, True)):
+            with self.subTest(kind=kind, how=how.__name__, after_a_night=after_a_night):
+                home = Path(tempfile.mkdtemp(dir=self.work))
+                former = self.backed_up_at(kind, home / "a" / kind, (0, 1))
+                how(former, home / kind)
+                former.symlink_to(home / kind)
+                self.assert_restored_after_destruction(kind, home / kind, after_a_night)
+
+    def test_a_namesake_that_has_stayed_hides_no_backup_of_a_moved_store(self):
+        for kind, how, its_records in itertools.product(
+                (*formats(*LOGS), "kladde"), (os.rename, move_to_another_disk), ((), (20, 21))):
+            with self.subTest(kind=kind, how=how.__name__, its_records=its_records):
+                home = Path(tempfile.mkdtemp(dir=self.work))
+                former = self.backed_up_at(kind, home / "a" / kind, (0, 1))
+                self.backed_up_at(kind, home / "b" / kind, its_records)
+                how(former, home / kind)
+                self.assert_restored_after_destruction(kind, home / kind)
+
+    def test_stores_that_were_moved_within_a_disk_differ_by_their_creation_times(self):
+        for kind in (*formats(*LOGS), "kladde"):
+            with self.subTest(kind):
+                home = Path(tempfile.mkdtemp(dir=self.work))
+                former = self.backed_up_at(kind, home / "a" / kind, (0, 1))
+                self.backed_up_at(kind, home / "b" / kind, (20, 21)).rename(home / "other")
+                self.assert_restored_after_destruction(kind, former.rename(home / kind))
+
+    def test_a_store_that_is_lost_after_its_moves_is_restored(self):
+        for kind, has_failed in itertools.product((*formats(*LOGS), "kladde"), (False, True)):
+            with self.subTest(kind=kind, has_failed=has_failed):
+                home = Path(tempfile.mkdtemp(dir=self.work))
+                for place in "abc":
+                    (home / place).mkdir()
+                store = home / "a" / kind
+                extents = self.make(kind, store)
+                for place in "bc":
+                    self.varve("backup", store, "--into", home / "backups")
+                    store = store.rename(home / place / kind)
+                if has_failed:
+                    self.damage(store, extents[1])
+                self.varve("backup", store, "--into", home / "backups",
+                           expect=2 if has_failed else 0)
+                remove(store)
+                self.consent(self.repair(store, "--backups", home / "backups", expect=2))
+                self.assertEqual(self.records_in(kind, store), ALL)
+
     def test_a_failed_backup_of_a_copied_store_hides_none_of_the_original(self):
         for kind in (*formats(*LOGS), "kladde"):
             with self.subTest(kind):
@@ -26,10 +95,6 @@ class MovedStore(RepairTest):
                 self.assertEqual(self.records_in(kind, store), ALL)
 
     def test_a_store_that_was_moved_twice_keeps_the_backups_of_both_former_paths(self):
-        def move_to_another_disk(source, target):
-            copy(source, target)
-            remove(source)
-
         for kind in (*formats(*LOGS), "kladde"):
             for how in os.rename, move_to_another_disk:
                 with self.subTest(kind=kind, how=how.__name__):

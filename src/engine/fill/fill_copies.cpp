@@ -124,12 +124,6 @@ std::string backed_up_path(const std::string& origin) {
              : io::join(place.parent, place.name.substr(0, at));
 }
 
-// Whether the store at `origin` may be the one that was at `former`.
-bool has_left(io::FileSystem& files, const std::string& former, const std::string& origin) {
-  const auto there = files.identity_of(former);
-  return there ? absolute_origin(files, former) == origin : there.error().system_errno == ENOENT;
-}
-
 // The paths at which the store's own files were backed up before they were moved or renamed. Stores
 // that were created together can have one birth, so those with its name come first.
 std::set<std::string> former_paths(io::FileSystem& files, const std::string& origin,
@@ -149,8 +143,8 @@ std::set<std::string> former_paths(io::FileSystem& files, const std::string& ori
   return with_its_name.empty() ? all : with_its_name;
 }
 
-// A store of the same name is taken for this one if it has gone, and its backups ended before
-// those of `origin` began.
+// Adds the backups of the store's own files under other paths or names. A store of the same name is
+// taken for this one too if it has gone, and its backups ended before those of `origin` began.
 Result<void> add_backups_before_move(io::FileSystem& files, const std::string& origin,
                                      Namesakes namesakes, BackupsByOrigin& by_origin) {
   auto own = by_origin.contains(origin) ? by_origin[origin] : std::vector<FoundBackup>();
@@ -181,6 +175,11 @@ Result<void> add_backups_before_move(io::FileSystem& files, const std::string& o
 }
 
 }  // namespace
+
+bool has_left(io::FileSystem& files, const std::string& former, const std::string& origin) {
+  const auto there = files.identity_of(former);
+  return there ? absolute_origin(files, former) == origin : there.error().system_errno == ENOENT;
+}
 
 Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& files,
                                           const std::string& store, const std::string& copy,

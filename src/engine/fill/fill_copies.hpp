@@ -24,6 +24,10 @@ enum class Namesakes : std::uint8_t {
   moved_or_copied,
 };
 
+// Whether the store at `origin` may be the one that was at `former`: nothing is there any more, or
+// only a symbolic link that leads to it.
+bool has_left(io::FileSystem& files, const std::string& former, const std::string& origin);
+
 // The stores that `copy` stands for: itself, the one in a backup, or those in a directory of
 // backups, the newest first. Of several stores' backups, only those of `store` count.
 Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& files,

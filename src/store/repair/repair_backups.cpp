@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <iterator>
 #include <map>
 #include <optional>
@@ -18,8 +19,10 @@
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/files/inner_swap.hpp"
+#include "engine/fill/fill_copies.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/other_reading.hpp"
+#include "engine/replace/event_journal.hpp"
 #include "io/access.hpp"
 #include "io/join.hpp"
 #include "model/effect.hpp"
@@ -34,11 +37,17 @@ bool is_of_moved_store(io::FileSystem& files, const std::string& store, const St
   if (!backup.origin || !has_name_of_store(files, store, backup)) {
     return false;
   }
-  if (backup.origin->empty()) {  // an earlier release made it
-    return true;
-  }
-  const auto former = files.identity_of(*backup.origin);
-  return !former && former.error().system_errno == ENOENT;
+  return backup.origin->empty() ||  // an earlier release made it
+         model::has_left(files, *backup.origin, model::absolute_origin(files, store));
+}
+
+// Whether the backup is of the store's own files, which have since been renamed.
+bool is_of_own_files(io::FileSystem& files, const std::string& store, const StoreBackup& backup) {
+  const std::string origin = model::absolute_origin(files, store);
+  const std::uint64_t birth = backup.seen.birth;
+  return birth != 0 && model::birth_at(files, origin) == birth &&
+         (model::has_left(files, *backup.origin, origin) ||
+          model::birth_at(files, *backup.origin) != birth);
 }
 
 // Whether more than half of the pages that are not blank in `one` are the same in `other`.
@@ -80,24 +89,37 @@ bool is_copy_of_origin(const Format& format, io::FileSystem& files, const std::s
          share_most_pages(files, store, backup.path).value_or(false);
 }
 
-// Whether backups from two paths cannot both be of one store that was moved or copied in between.
-Result<bool> are_of_two_stores(const Format& format, io::FileSystem& files, const StoreBackup& one,
-                               const StoreBackup& other, const OpenOptions& options) {
+// Whether backups from two paths may not both be of one store that was moved or copied in between.
+bool are_of_two_stores(const Format& format, io::FileSystem& files, const StoreBackup& one,
+                       const StoreBackup& other, const OpenOptions& options) {
   if (one.seen.coexisted_with(other.seen)) {
     return true;
   }
   const auto [older, newer] =
       one.created_us < other.created_us ? std::pair(&one, &other) : std::pair(&other, &one);
-  VARVE_ASSIGN(const model::Kinship kinship,
-               kinship_of(format, files, newer->path, *older, options));
-  return model::is_refuted(kinship);
+  const auto kinship = kinship_of(format, files, newer->path, *older, options);
+  return !kinship || model::is_refuted(*kinship);
 }
 
-// Several stores of one name may have been moved or copied together. Drops the backups of those
-// whose contents differ from this one's, and returns whether several of them are left.
-Result<bool> drop_other_namesakes(const Format& format, io::FileSystem& files,
-                                  const std::string& store, const OpenOptions& options,
-                                  std::vector<StoreBackup>& backups) {
+// The newest verified backup of each path that the store may have had.
+using FormerPaths = std::vector<const StoreBackup*>;
+
+bool are_of_several_stores(const Format& format, io::FileSystem& files, const FormerPaths& paths,
+                           const OpenOptions& options) {
+  for (std::size_t one = 0; one < paths.size(); ++one) {
+    for (std::size_t other = 0; other < one; ++other) {
+      if (are_of_two_stores(format, files, *paths[one], *paths[other], options)) {
+        return true;
+      }
+    }
+  }
+  return false;
+}
+
+// Several stores of one name may have been moved or copied together, or share the directory of
+// backups. Drops the backups of those that are not this one, and returns whether several are left.
+bool drop_other_namesakes(const Format& format, io::FileSystem& files, const std::string& store,
+                          const OpenOptions& options, std::vector<StoreBackup>& backups) {
   std::map<std::string, const StoreBackup*> newest;
   for (const StoreBackup& backup : backups) {
     if (!backup.is_of_this_path && backup.origin && backup.verified) {
@@ -107,26 +129,37 @@ Result<bool> drop_other_namesakes(const Format& format, io::FileSystem& files,
   if (newest.size() < 2) {
     return false;
   }
-  std::set<std::string> refuted;
-  std::vector<const StoreBackup*> left;
-  bool are_several_left = false;
+  FormerPaths left;
   for (const auto& [origin, backup] : newest) {
-    VARVE_ASSIGN(const model::Kinship kinship, kinship_of(format, files, store, *backup, options));
-    if (model::is_refuted(kinship)) {
-      refuted.insert(origin);
-      continue;
+    const auto kinship = kinship_of(format, files, store, *backup, options);
+    if (!kinship || !model::is_refuted(*kinship)) {  // a missing store refutes none
+      left.push_back(backup);
     }
-    for (const StoreBackup* const other : left) {
-      if (!are_several_left) {
-        VARVE_ASSIGN(are_several_left, are_of_two_stores(format, files, *backup, *other, options));
-      }
-    }
-    left.push_back(backup);
   }
-  std::erase_if(backups, [&refuted](const StoreBackup& one) {
-    return one.origin && refuted.contains(*one.origin);
+  const auto is_own = [&](const StoreBackup* one) { return is_of_own_files(files, store, *one); };
+  const auto has_moved = [&](const StoreBackup* one) {
+    return is_own(one) || is_of_moved_store(files, store, *one);
+  };
+  if (std::ranges::any_of(left, has_moved)) {
+    std::erase_if(left, [&](const StoreBackup* one) {
+      return !has_moved(one) && !is_copy_of_origin(format, files, store, *one, options);
+    });
+  }
+  bool are_several = are_of_several_stores(format, files, left, options);
+  if (are_several && std::ranges::any_of(left, is_own)) {
+    std::erase_if(left, std::not_fn(is_own));
+    are_several = are_of_several_stores(format, files, left, options);
+  }
+  std::set<std::string> dropped;
+  for (const auto& [origin, backup] : newest) {
+    if (std::ranges::count(left, backup) == 0) {
+      dropped.insert(origin);
+    }
+  }
+  std::erase_if(backups, [&dropped](const StoreBackup& one) {
+    return one.origin && dropped.contains(*one.origin);
   });
-  return are_several_left;
+  return are_several;
 }
 
 }  // namespace
@@ -255,9 +288,8 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
     }
     return is_no_store;
   });
-  VARVE_ASSIGN(const bool is_ambiguous,
-               drop_other_namesakes(format, files, store, options, backups));
-  if (is_ambiguous) {  // as are replicas and clones, whose first records are equal
+  // Replicas and clones stay in doubt, since their first records are equal.
+  if (drop_other_namesakes(format, files, store, options, backups)) {
     return RepairBackups{std::move(backups), true, std::move(passed_over)};
   }
   std::vector<StoreBackup> own;
@@ -271,7 +303,11 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
   const std::string id = others.empty() ? "" : store_id_of(format, files, store);
   bool is_refuted = false;
   for (const StoreBackup& backup : others) {
-    VARVE_ASSIGN(const model::Kinship kinship, kinship_of(format, files, store, backup, options));
+    const auto compared = kinship_of(format, files, store, backup, options);
+    if (own.empty()) {  // otherwise the store may be missing
+      VARVE_TRY(compared);
+    }
+    const model::Kinship kinship = compared.value_or(model::Kinship::unknown);
     if (kinship == model::Kinship::continued || kinship == model::Kinship::ahead ||
         (!id.empty() && id == store_id_of(format, files, backup.path))) {
       return RepairBackups{std::move(backups), false, std::move(passed_over)};

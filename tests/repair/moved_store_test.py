@@ -81,6 +81,25 @@ class MovedStore(RepairTest):
                 self.consent(self.repair(store, "--backups", home / "backups", expect=2))
                 self.assertEqual(self.records_in(kind, store), ALL)
 
+    def test_a_store_that_was_replaced_after_its_move_is_not_filled_from_before_the_move(self):
+        for kind, how in itertools.product(formats(*LOGS), (os.rename, move_to_another_disk)):
+            with self.subTest(kind=kind, how=how.__name__):
+                home = Path(tempfile.mkdtemp(dir=self.work))
+                store, backups = home / kind, home / "backups"
+                how(self.backed_up_at(kind, home / "a" / kind, (0,)), store)
+                self.add(kind, store, 1)
+                self.varve("backup", store, "--into", backups)
+                remove(store)
+                self.varve("init", "--format", *INIT[kind], store)
+                self.varve("backup", store, "--into", backups, "--keep-last", 7)
+                lines = self.repair(store, "--backups", backups, "--yes", "--accept-unproven",
+                                    expect=0)
+                complete = next(backups.glob(f"{kind}-000002-*"))
+                self.assertIn(f"--restore {complete}", " ".join(" ".join(lines).split()))
+                self.varve("verify", backups, "--max-age", "1h", expect=2)
+                self.repair(store, "--restore", complete, "--yes", expect=1)
+                self.assertEqual(self.records_in(kind, store), {0, 1})
+
     def test_a_failed_backup_of_a_copied_store_hides_none_of_the_original(self):
         for kind in (*formats(*LOGS), "kladde"):
             with self.subTest(kind):

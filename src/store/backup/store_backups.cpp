@@ -107,8 +107,17 @@ Result<std::vector<StoreBackup>> backups_of(const Format& format, io::FileSystem
                model::find_copies(format, files, store, place, model::Namesakes::moved_or_copied));
   VARVE_ASSIGN(const auto history, model::read_history(format.descriptor().entries, files, origin));
   std::vector<StoreBackup> backups;
+  // Only a backup of this path can show that the store was replaced, which then holds for the
+  // earlier ones from before a move too.
+  bool was_replaced = false;
   for (const model::FillCopy& copy : copies) {
-    backups.push_back(describe_copy(files, origin, history, copy));
+    StoreBackup& backup = backups.emplace_back(describe_copy(files, origin, history, copy));
+    if (backup.is_of_this_path) {
+      was_replaced = was_replaced || backup.changes.cause == model::Changes::Cause::unrecorded;
+    } else if (was_replaced && !backup.changes.may_have_lost_records()) {
+      backup.changes.cause = model::Changes::Cause::unrecorded;
+      backup.changes.has_unrecorded_change = true;
+    }
   }
   return backups;
 }

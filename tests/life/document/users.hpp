@@ -110,6 +110,7 @@ class DocumentUsers : public ProductLife {
     }
     const bool existed = disk.identity_of(k_shop).has_value();
     const std::uint64_t epoch = epoch_at(k_shop);
+    const bool lacks_journal = is_damaged() && lacks_journal_of_backup();
     auto opened = open_or_create(existed);
     if (is_damaged() && !is_replaced_ && has_repeated_a_flush()) {
       note("repeated a flush");
@@ -126,6 +127,10 @@ class DocumentUsers : public ProductLife {
       return expect_reason_for(opened.error());
     }
     note("opened");
+    if (lacks_journal) {  // a loss even if the value is the same, because the changes cancel out
+      note("lost the journal of a backup");
+      nightly_->note_loss();
+    }
     writer_ = *std::move(opened);
     const Shop value = must(writer_->root().get());
     if (!is_among(value, possible_)) {
@@ -245,6 +250,12 @@ class DocumentUsers : public ProductLife {
     return !all.empty() && epoch_at(all.back() + k_shop) == epoch_at(k_shop) &&
            header_at(all.back() + k_shop) != header_at(k_shop);
   }
+  // Whether the file has the header of the last backup, but none of that backup's journal.
+  bool lacks_journal_of_backup() {
+    const std::vector<std::string> all = nightly_->verified();
+    return !all.empty() && header_at(all.back() + k_shop) == header_at(k_shop) &&
+           has_journal(all.back() + k_shop) && !has_journal();
+  }
   // Whether a repair has left the file at an earlier epoch than a backup has.
   bool looks_like_an_older_copy() {
     return is_replaced_ && std::ranges::any_of(nightly_->all(), [&](const std::string& backup) {
@@ -291,8 +302,8 @@ class DocumentUsers : public ProductLife {
     }
   }
 
-  bool has_journal() {
-    const Json info = varve({"info", "--json", k_shop}).json();
+  bool has_journal(const std::string& path = k_shop) {
+    const Json info = varve({"info", "--json", path}).json();
     return number_at(info, "detail.journal_transactions").value_or(0) != 0;
   }
   std::uint64_t inode_of_shop() {

@@ -203,7 +203,7 @@ class QueueLife final : public FaultyQueue {
       if (!backups().empty() && (was_clean || one_in(8))) {
         told = restore();
       } else {
-        VARVE_RULE(repair_works, verdict.says("varve repair"), verdict.text());
+        VARVE_RULE(repair_works, verdict.advised("repair"), verdict.text());
         told = salvage();
       }
     }

@@ -55,13 +55,7 @@ class LogLife final : public ProductLife {
     for (const std::string& file : files_below(k_log)) {
       text += fmt::format("{} ({}) ", file, must(disk.identity_of(file)).size_bytes);
       if (arena::segment_number(io::split_path(file).name)) {
-        const std::string bytes = readable_bytes(disk, file);
-        const auto seq_at = [&](std::uint64_t header) {
-          return base::u32le(base::as_bytes(bytes).data() + header + arena::k_seq_offset);
-        };
-        std::vector<std::uint64_t> seqs = headers_in(bytes);
-        std::ranges::transform(seqs, seqs.begin(), seq_at);
-        text += fmt::format("[seqs {}] ", fmt::join(seqs, " "));
+        text += fmt::format("[seqs {}] ", fmt::join(seqs_in(readable_bytes(disk, file)), " "));
       }
     }
     return text;

@@ -96,6 +96,26 @@ inline bool contains_frame(const std::string& bytes, const std::string& payload)
   return find_frame(bytes, payload) != bytes.npos;
 }
 
+// The offsets of a segment's frames and of its end.
+inline std::vector<std::uint64_t> headers_in(const std::string& bytes) {
+  std::vector<std::uint64_t> headers{0};
+  while (headers.back() + arena::k_header_bytes <= bytes.size()) {
+    const std::uint32_t length = base::u32le(base::as_bytes(bytes).data() + headers.back() + 8);
+    headers.push_back(length == 0 ? bytes.size() : headers.back() + arena::k_header_bytes + length);
+  }
+  headers.pop_back();
+  return headers;
+}
+
+// Of each header in a segment. An end marker has its magic in that place.
+inline std::vector<std::uint32_t> seqs_in(const std::string& bytes) {
+  std::vector<std::uint32_t> seqs;
+  for (const std::uint64_t header : headers_in(bytes)) {
+    seqs.push_back(base::u32le(base::as_bytes(bytes).data() + header + arena::k_seq_offset));
+  }
+  return seqs;
+}
+
 // Checks rules 1 and 2 on the log at a path, or on a copy of it.
 class LogInspection {
  public:
@@ -121,12 +141,31 @@ class LogInspection {
       return;
     }
     const auto record = model_.records.find(number);
-    VARVE_RULE(one_meaning, record != model_.records.end() && record->second == payload,
+    const bool is_right = record != model_.records.end() && record->second == payload;
+    if (!is_right && model_.damages > 1 && model_.hurt.contains(number) && has_seqs_across_cut()) {
+      life_.end_at_known_failure("seq that bridges a cut");
+    }
+    VARVE_RULE(one_meaning, is_right,
                fmt::format("{} of {} gives the number {} to {}", reader, path_, number,
                            payload.substr(0, 8)));
   }
 
  private:
+  // Whether a segment lacks its end marker, and its last seq is followed by the next one's first.
+  bool has_seqs_across_cut() const {
+    std::map<std::uint32_t, std::vector<std::uint32_t>> seqs;
+    for (const std::string& file : life_.files_below(path_)) {
+      if (const auto segment = arena::segment_number(io::split_path(file).name)) {
+        seqs[*segment] = seqs_in(readable_bytes(life_.disk, file));
+      }
+    }
+    return std::ranges::any_of(seqs, [&seqs](const auto& one) {
+      const auto next = seqs.find(one.first + 1);
+      return next != seqs.end() && !one.second.empty() && !next->second.empty() &&
+             one.second.back() + 1 == next->second.front();
+    });
+  }
+
   template <class T>
   bool works(const Result<T>& result, const char* what) const {
     VARVE_RULE(model, result || !model_.healthy(),

@@ -9,17 +9,6 @@ namespace varve::test {
 
 inline const std::string k_log = "/log";
 
-// The offsets of a segment's frames and of its end.
-inline std::vector<std::uint64_t> headers_in(const std::string& bytes) {
-  std::vector<std::uint64_t> headers{0};
-  while (headers.back() + arena::k_header_bytes <= bytes.size()) {
-    const std::uint32_t length = base::u32le(base::as_bytes(bytes).data() + headers.back() + 8);
-    headers.push_back(length == 0 ? bytes.size() : headers.back() + arena::k_header_bytes + length);
-  }
-  headers.pop_back();
-  return headers;
-}
-
 struct LogNow {
   explicit LogNow(ProductLife& own_life) : life(own_life) {
     options.environment = &life.environment;

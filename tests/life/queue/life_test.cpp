@@ -262,7 +262,7 @@ class QueueLife final : public FaultyQueue {
 
   // Whether the last segment has lost records at its end that the newest backup has.
   bool has_longer_copy() {
-    if (!is_end_cut_ || damages_.size() != 1) {
+    if (!is_end_cut_ || damages_.size() != 1 || abandoned_.contains(backups().back())) {
       return false;
     }
     const std::string& path = damages_[0].path;
@@ -391,6 +391,9 @@ class QueueLife final : public FaultyQueue {
   void after_restore(const std::string& backup, Announcement& told) {
     note_outcome("restore");
     told.backup = backup;
+    abandoned_.erase(backup);
+    std::ranges::copy_if(backups(), std::inserter(abandoned_, abandoned_.end()),
+                         [&backup](const std::string& one) { return one > backup; });
     is_end_cut_ = is_end_cut_ && told.count["jobs_may_vanish"] != UINT64_MAX;
     forget_chosen_retries();
     nightly_.note_loss();
@@ -521,6 +524,8 @@ class QueueLife final : public FaultyQueue {
 
   base::Bytes marker_ = read_marker();
   bool has_lost_retention_ = false;  // with its manifest, as a repair has said
+  // The backups after one that was restored. Their history is no longer the store's.
+  std::set<std::string> abandoned_;
   bool has_salvaged_blindly_ =
       false;  // the last harmful repair had no backups, which may have more
 };

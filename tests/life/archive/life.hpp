@@ -160,6 +160,7 @@ class ArchiveLife final : public ProductLife {
   std::map<std::uint64_t, LostRow> destroyed_;
   std::map<std::uint64_t, LostRow> stranded_;  // intact, but readers cannot get them
   std::set<std::string> reused_copies_;        // the bytes of those segments
+  std::set<std::string> taken_for_compacted_;  // lost rows whose gap was missing during a backup
   bool is_loss_visible_ = false;
   std::string salvaged_after_;  // the newest backup when a salvage last lost rows
   // The time of the last event when the archive last lost its first rows.

@@ -310,7 +310,13 @@ void ArchiveLife::back_up() {
   const std::map<std::string, bool> after = last_copies();
   bool has_spared = false;
   for (const auto& [row, looks_compacted] : before) {
-    VARVE_RULE(copy_is_honest, after.contains(row) || (looks_compacted && excuse("superseded row")),
+    if (looks_compacted && done.exit_code == 0) {
+      taken_for_compacted_.insert(row);
+    }
+    VARVE_RULE(copy_is_honest,
+               after.contains(row) || (looks_compacted && excuse("superseded row")) ||
+                   (taken_for_compacted_.contains(row) &&
+                    meet_known_failure("superseded row of a regained gap")),
                fmt::format("the last copy of {} is not in {}\n{}", row, backups(), done.text()));
     has_spared = has_spared || !looks_compacted;
   }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "base/bytes.hpp"
 #include "tests/support.hpp"
 
 namespace varve::test {
@@ -240,8 +241,24 @@ class RepairingOperator {
     // A restored backup has the damage of a spare manifest, of which the first repair has warned.
     const bool renews_spare = done.is_by("restore") && done.printed.says("bad-spare-manifest") &&
                               again.is_by("fill") && again.claims_no_harm();
-    const bool needs_second = fills_more || offers_listed_gap || fills_manifest || fills_new_hole ||
-                              fills_end || fills_refetched_gap || rewinds_consumer || renews_spare;
+    // An archive has lost segments and a side file. Only the regained list of gaps vouches for an
+    // empty segment, and a fill that is not proven leaves the note of retention to the next one.
+    const auto file_of = [this](const std::string& store, const char* name) {
+      return life_.disk.get(store + '/' + name).value_or(base::Bytes());
+    };
+    const bool has_regained_gaps =
+        file_of(text_at(done.report, "original"), "varve-gaps.jsonl").empty() &&
+        !file_of(call_.store, "varve-gaps.jsonl").empty();
+    const bool awaits_retention =
+        done.takes_unproven() &&
+        file_of(text_at(again.report, "backups_used.0"), "varve-retention.json") !=
+            file_of(call_.store, "varve-retention.json");
+    const bool fills_rest = done.is_by("fill") && again.is_by("fill") && again.claims_no_harm() &&
+                            again.backup() == done.backup() &&
+                            (has_regained_gaps || awaits_retention);
+    const bool needs_second = fills_rest || fills_more || offers_listed_gap || fills_manifest ||
+                              fills_new_hole || fills_end || fills_refetched_gap ||
+                              rewinds_consumer || renews_spare;
     VARVE_RULE(
         trouble_ends,
         again.end == RepairRun::End::healthy || (needs_second && life_.excuse("two mishaps")),

@@ -312,7 +312,10 @@ class LogOperator {
     VARVE_RULE(repair_works, kept.empty(),
                "a record of another history has returned\n" + done.text());
     const bool renumbered = log_.first > old.end;
-    if (renumbered || has_foreign || log_.end < old.end || announced.says("may have had some")) {
+    // As after `repair`, nothing shows that a fill without proof has lost no record.
+    const bool is_in_doubt = announced.says("may have had some") ||
+                             (is_unproven && announced.says("may be of another history"));
+    if (renumbered || has_foreign || log_.end < old.end || is_in_doubt) {
       now_.nightly.note_loss();
     }
     // Without a note of the durable end, a torn frame may be a cut that took later records.

@@ -83,9 +83,13 @@ class UnprovenPages : public ::testing::TestWithParam<LedgerUse> {
         done(kladde::Document<Ledger>::open(disk, k_path, {.read_only = true})).root().get());
   }
 
-  RepairReport repair_with(RepairConsent consent) {
+  static std::string_view page_of(const base::Bytes& file, std::uint64_t page) {
+    return base::as_text(file).substr(std::min(page * k_page_bytes, file.size()), k_page_bytes);
+  }
+
+  RepairReport repair_with(RepairConsent consent, const std::string& backup = "/backup") {
     environment.advance_ns(2'000'000'000);  // the original's name has the time
-    return done(repair(k_path, {.backups = "/backup",
+    return done(repair(k_path, {.backups = backup,
                                 .consent = consent,
                                 .files = &disk,
                                 .environment = &environment,
@@ -112,9 +116,6 @@ TEST_P(UnprovenPages, AreTakenExactlyIfTheBackupHasThem) {
   const Ledger wanted = value();
   const base::Bytes intact = done(disk.get(k_path));
   const base::Bytes saved = done(disk.get("/backup/ledger"));
-  const auto page_of = [](const base::Bytes& file, std::uint64_t page) {
-    return base::as_text(file).substr(std::min(page * k_page_bytes, file.size()), k_page_bytes);
-  };
   std::uint64_t in_backup = 0;
   std::uint64_t unproven = 0;
   std::uint64_t rewritten = 0;
@@ -146,6 +147,64 @@ TEST_P(UnprovenPages, AreTakenExactlyIfTheBackupHasThem) {
   }
   std::cout << in_backup << " pages are in the backup, " << unproven << " of them unproven; "
             << rewritten << " are not\n";
+}
+
+// Short runs of a program empty a page and soon write it again, while an old table page keeps its
+// dead statements about that page.
+class ReusedPages : public UnprovenPages {
+ protected:
+  void replace_note(std::size_t index) {
+    auto document = done(kladde::Document<Ledger>::open(disk, k_path));
+    Ledger ledger = done(document.root().get());
+    ledger.notes.at(index) = next_text() + next_text();
+    done(document.root().set(ledger));
+    done(document.close());
+  }
+
+  void add_note() {
+    auto document = done(kladde::Document<Ledger>::open_or_create(disk, k_path));
+    done(document.root().field(&Ledger::notes).push_back(next_text()));
+    done(document.root().field(&Ledger::accounts).put(next_text(), next_text()));
+    done(document.close());
+  }
+};
+
+TEST_F(ReusedPages, AreNotTakenBecauseOfADeadStatement) {
+  std::uint64_t rewritten = 0;
+  for (int notes = 0; notes < 120; ++notes) {
+    add_note();
+  }
+  for (std::size_t index = 0; index < 60; ++index) {
+    const std::string backup = "/backup-" + std::to_string(index);
+    done(find_format("kladde")->backup(disk, k_path, backup,
+                                       {.environment = &environment, .threads = 1, .options = {}}));
+    replace_note(index);
+    const Ledger wanted = value();
+    const base::Bytes intact = done(disk.get(k_path));
+    const base::Bytes saved = done(disk.get(backup + "/ledger"));
+    for (std::uint64_t page = 2; page < std::min(intact.size(), saved.size()) / k_page_bytes;
+         ++page) {
+      if (page_of(intact, page) == page_of(saved, page)) {
+        continue;
+      }
+      SCOPED_TRACE("note " + std::to_string(index) + ", page " + std::to_string(page));
+      ++rewritten;
+      // One flipped bit is corrected without any backup.
+      const std::uint64_t offset = page * k_page_bytes + 20;
+      done(disk.rot(k_path, offset, base::Bytes{intact[offset] ^ std::byte{1}}));
+      const RepairReport report = repair_with({}, backup);
+      ASSERT_EQ(report.harm(), Consequence::Harm::none) << summary(report);
+      EXPECT_TRUE(value() == wanted);
+
+      done(disk.put(k_path, intact));
+      done(disk.rot(k_path, page * k_page_bytes, base::Bytes(k_page_bytes)));
+      if (repair_with({}, backup).outcome != RepairOutcome::needs_consent) {
+        EXPECT_TRUE(value() == wanted);
+      }
+      done(disk.put(k_path, intact));
+    }
+  }
+  EXPECT_GT(rewritten, 60U);
 }
 
 }  // namespace

@@ -3,8 +3,9 @@
 // if the damaged one still has its checksum, or if all of this holds:
 //
 //   1. It has not been reused, which one of these shows:
-//      - Every table page that names it is the same in the copy.
-//      - A statement that still decides some bytes refers to it, from such a table page.
+//      - It is the child of a table page that is the same in the copy.
+//      - A statement that still decides some bytes refers to it, from such a table page. A dead
+//        statement shows nothing, because it does not keep its page from being reused.
 //      - One of the two is true of the older world, and the newer one uses the page too. A flush
 //        writes to no page of the world before it.
 //      - The damaged page still has the copy's epoch, and differs from it in one other sector only.
@@ -67,65 +68,37 @@ Result<std::optional<IntactPage>> intact_page(model::FileWindow& file, std::uint
                     number * k_page_bytes + end};
 }
 
-// Who names each page, in the store's address table.
-struct PageNames {
-  std::map<std::uint64_t, std::uint64_t> oldest;  // the epoch of the oldest table page that does
-  std::map<std::uint64_t, std::uint64_t> parent;  // that of the one that has it as a child
-  std::set<std::uint64_t> anew;                   // by a table page that the copy lacks
-  bool complete = true;
+using Candidates = std::map<std::uint64_t, IntactPage>;  // the copy's, for the damaged pages
 
-  bool show_unchanged(std::uint64_t number, const IntactPage& page) const {
-    // An older table page may have a dead statement from the time when this one had data.
-    const auto& epochs = page.kind == k_kind_table ? parent : oldest;
-    const auto named = epochs.find(number);
-    return named != epochs.end() && page.epoch <= named->second && !anew.contains(number) &&
-           (complete || page.kind == k_kind_table);
-  }
-};
-
-Result<PageNames> find_page_names(model::FileWindow& store, model::FileWindow& copy,
-                                  Dialect dialect, Generation generation) {
-  PageNames out;
+// The candidates that are the child of a table page of the store's, which the copy has too.
+Result<void> add_unchanged_children(model::FileWindow& store, model::FileWindow& copy,
+                                    const LoadRequest& load, const Candidates& candidates,
+                                    std::set<std::uint64_t>& out) {
   VARVE_ASSIGN(const auto even, intact_page(store, 0));
   VARVE_ASSIGN(const auto odd, intact_page(store, 1));
   const bool is_odd_newer = odd && (!even || odd->epoch > even->epoch);
-  std::vector<std::uint64_t> waiting = {is_odd_newer == (generation == Generation::newer) ? 1U
-                                                                                          : 0U};
+  const bool wants_newer = load.generation == Generation::newer;
+  std::vector<std::uint64_t> waiting = {is_odd_newer == wants_newer ? 1U : 0U};
   for (std::set<std::uint64_t> seen; !waiting.empty();) {
     const std::uint64_t number = waiting.back();
     waiting.pop_back();
     VARVE_ASSIGN(const auto table, intact_page(store, number));
     VARVE_ASSIGN(const auto copied, intact_page(copy, number));
-    if (!table || !seen.insert(number).second) {
-      out.complete = false;
+    if (!table || table->kind != k_kind_table || !seen.insert(number).second) {
       continue;
     }
-    const auto note = [&](std::uint64_t page) {
-      std::uint64_t& epoch = out.oldest.try_emplace(page, table->epoch).first->second;
-      epoch = std::min(epoch, table->epoch);
-      if (table != copied) {
-        out.anew.insert(page);
+    TableDecoder decoder(table->content, load.dialect);
+    for (auto child = decoder.next_child(); child && *child; child = decoder.next_child()) {
+      const auto candidate = candidates.find(**child);
+      if (table == copied && candidate != candidates.end() &&
+          candidate->second.kind == k_kind_table && candidate->second.epoch <= table->epoch) {
+        out.insert(**child);
       }
-    };
-    TableDecoder decoder(table->content, dialect);
-    auto child = decoder.next_child();
-    for (; child && *child; child = decoder.next_child()) {
-      note(**child);
-      out.parent.emplace(**child, table->epoch);
       waiting.push_back(**child);
     }
-    auto statement = decoder.next_statement();
-    for (; statement && *statement; statement = decoder.next_statement()) {
-      if ((*statement)->kind == StatementKind::ref) {
-        note((*statement)->address / k_page_bytes);
-      }
-    }
-    out.complete = out.complete && child && statement;
   }
-  return out;
+  return {};
 }
-
-using Candidates = std::map<std::uint64_t, IntactPage>;  // the copy's, for the damaged pages
 
 // The candidates to which a deciding statement of `world` refers, from a table page of the copy.
 Result<void> add_pinned_pages(model::FileWindow& store, model::FileWindow& copy, const World& world,
@@ -189,12 +162,7 @@ Result<std::set<std::uint64_t>> find_unreused(const model::FillWork& work, model
     load.generation = generation;
     FindingList ignored(0);
     VARVE_ASSIGN(const auto world, load_world(*file, load, Policy::report(ignored)));
-    VARVE_ASSIGN(const PageNames names, find_page_names(store, copy, load.dialect, generation));
-    for (const auto& [number, page] : in_use) {
-      if (names.show_unchanged(number, page)) {
-        out.insert(number);
-      }
-    }
+    VARVE_TRY(add_unchanged_children(store, copy, load, in_use, out));
     // Without a part of the table, nothing shows which statements still decide.
     const bool is_resolved = world && world->tree.complete;
     if (is_resolved) {

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <chrono>
 #include <deque>
+#include <utility>
 #include <vector>
 
 #include "base/checksum.hpp"
@@ -139,13 +140,11 @@ class TableRecheck {
   // It counts before the last commit, because no later run would report the check.
   Result<void> finish() {
     std::int64_t rows = 0;
-    std::string message;
-    InvalidTallies invalid;
+    CheckOutcome outcome;
     VARVE_TRY(read([&]() -> Result<void> {
       VARVE_ASSIGN(rows, count_rows(database_, base::in_quotes(table_.name)));
       if (table_.validation.hides) {
-        VARVE_ASSIGN(message, describe_check(load_, at_, rows));
-        VARVE_ASSIGN(invalid[table_.name], count_invalid_rows(database_, table_));
+        VARVE_ASSIGN(outcome, describe_check(load_, at_, rows));
       }
       return {};
     }));
@@ -154,10 +153,10 @@ class TableRecheck {
     VARVE_TRY(begin());
     VARVE_TRY(run_.layout.mark_filled(database_, table_, plan_));
     VARVE_TRY(session_.commit(limits_.cursor));
-    if (!message.empty()) {
-      run_.observer.say(message);
+    if (table_.validation.hides) {
+      run_.observer.say(outcome.message);
+      report_invalid_rows(run_, {{table_.name, outcome.invalid}});
     }
-    report_invalid_rows(run_, invalid);
     return {};
   }
 
@@ -198,7 +197,8 @@ Result<std::string> finish_reconciled_check(DatabaseLoad& load, const LoadPlan& 
   if (!target.validation.hides) {
     return "";
   }
-  return describe_check(load, table, rows);
+  VARVE_ASSIGN(CheckOutcome outcome, describe_check(load, table, rows));
+  return std::move(outcome.message);
 }
 
 }  // namespace varve::database

@@ -125,6 +125,21 @@ class IncompleteArchive(AppTest):
         self.assertEqual(self.sql("select text from status order by 1"),
                          ["expired", "later", "new", "old"])
 
+    def test_a_row_that_changes_after_the_cursor_is_not_called_invalid_by_an_earlier_rule(self):
+        self.lexicon(STATUS, {"text": TEXT | {"maxLength": 3}})
+        self.change("create", "edited", text="longer")
+        self.change("create", "same", text=1)
+        self.catch_up()
+        self.sql(f"vacuum into '{self.directory / 'copy.db'}'")
+        self.change("update", "edited", text="longest")
+        self.catch_up()
+        for file in self.directory.glob("app.db-*"):
+            file.unlink()
+        shutil.move(self.directory / "copy.db", self.database)
+        self.lexicon(STATUS, {"text": TEXT})
+        self.assertRegex(self.catch_up(), "1 of 2 records in status is invalid[^;]*not a string`;")
+        self.assertEqual(self.sql("select text from active_status"), ["longest"])
+
     def pause_status(self):
         self.lexicon(self.OTHER, {})
         self.change("create", "same", "edited", "deleted", text="old")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)
 # pip calls the default compiler by another name, and the name is part of the compiler cache's key.
 if(SKBUILD AND "$ENV{CXX}" MATCHES "^([^ ]+)( -pthread)?$")
   find_program(varve_named_compiler "${CMAKE_MATCH_1}" NO_CACHE)

@@ -3,6 +3,7 @@
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and a scanned source is left out of its batch
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 # These choices belong to a parent project, if there is one.
 if(PROJECT_IS_TOP_LEVEL)

@@ -6,6 +6,10 @@
 option(VARVE_TESTS_BY_CLANG "Compile the tests with clang, if it and ccache are installed" OFF)
 if(VARVE_TESTS_BY_CLANG AND varve_cache_settings AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   find_program(VARVE_TEST_COMPILER clang++-19)
+  # Both compilers must use one standard library, and clang would take the system's.
+  execute_process(COMMAND "${CMAKE_CXX_COMPILER}" -print-libgcc-file-name OUTPUT_VARIABLE varve_libgcc
+                  OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+  cmake_path(GET varve_libgcc PARENT_PATH varve_gcc_directory)
 else()
   set(VARVE_TEST_COMPILER OFF)
 endif()
@@ -22,7 +26,8 @@ function(varve_compile_by_clang target)
   list(INSERT launcher -2 "CCACHE_COMPILER=${VARVE_TEST_COMPILER}")
   set_target_properties(${target} PROPERTIES CXX_COMPILER_LAUNCHER "${launcher}")
   target_compile_options(${target} PRIVATE -Wno-unknown-warning-option -Wno-deprecated-declarations
-                         -fpch-instantiate-templates "SHELL:-Xclang -fno-pch-timestamp")
+                         -fpch-instantiate-templates "SHELL:-Xclang -fno-pch-timestamp"
+                         "--gcc-install-dir=${varve_gcc_directory}")
 endfunction()
 
 # A program, since the headers must be compiled as those of programs are (-fPIE).

@@ -181,7 +181,7 @@ class Workers(Application):
         self.assertEqual(sdk.ask("counts")["counts"]["available"], 1)
 
 
-@unittest.skipIf(sys.version_info < (3, 14), "needs Python 3.14; tests/queue/web installs it")
+@unittest.skipIf(sys.version_info < (3, 14), "needs Python 3.14 or later; tests/queue/web runs it")
 class NewPython(Application):
     def test_annotations_are_not_evaluated_and_the_start_method_stays(self):
         shop = self.load(SHOP + """

@@ -199,44 +199,65 @@ concept ComparesBytes =
     is_allowed<Compare> || StandardComparison<Compare, K> ||
     (std::same_as<K, std::string> && StandardComparison<Compare, std::string_view>);
 
+// Newer versions of g++ report one deprecated call per line, and so only the first type of a kind.
+#if __GNUC__ >= 15
+#define VARVE_KLADDE_WARNING(text) nodiscard(text)
+#else
+#define VARVE_KLADDE_WARNING(text) deprecated(text)
+#endif
+
 template <class T>
-[[deprecated(
+[[VARVE_KLADDE_WARNING(
     "a kladde document stores only the base class of this struct, and loses its other members. "
     "Declare it with VARVE_KLADDE_CHECKED_STRUCT, list the inherited members too, and open "
     "existing files with open_evolving; or accept the loss with VARVE_KLADDE_ALLOW(type)")]]
-void undeclared_derived_struct() {}
+bool undeclared_derived_struct() {
+  return true;
+}
 template <class T>
-[[deprecated(
+[[VARVE_KLADDE_WARNING(
     "a kladde document loses a member of this struct that VARVE_KLADDE_CHECKED_STRUCT does not "
     "list. List it, and open existing files with open_evolving; or accept the loss with "
     "VARVE_KLADDE_STRUCT or VARVE_KLADDE_ALLOW(type)")]]
-void unlisted_member() {}
+bool unlisted_member() {
+  return true;
+}
 template <class T>
-[[deprecated(
+[[VARVE_KLADDE_WARNING(
     "a kladde document loses a member of this struct that VARVE_KLADDE_DECLARE does not list. List "
     "it, and open existing files with open_evolving; or accept the loss with "
     "VARVE_KLADDE_ALLOW(type)")]]
-void undeclared_member() {}
+bool undeclared_member() {
+  return true;
+}
 template <class T>
-[[deprecated(
+[[VARVE_KLADDE_WARNING(
     "a kladde document stores only the elements of this container, and loses its other members. "
     "Write a struct that has a standard container as a member; or accept the loss with "
     "VARVE_KLADDE_ALLOW(type)")]]
-void container_with_members() {}
+bool container_with_members() {
+  return true;
+}
 template <class T>
-[[deprecated(
+[[VARVE_KLADDE_WARNING(
     "a kladde document compares keys byte by byte, and ignores this comparator or equality. Use "
     "the standard one and normalise the keys; or, if it has no state and never takes different "
     "keys for equal, write VARVE_KLADDE_ALLOW(type)")]]
-void own_key_comparison() {}
+bool own_key_comparison() {
+  return true;
+}
 template <class T>
-[[deprecated(
+[[VARVE_KLADDE_WARNING(
     "a kladde document reaches one value per key, and put() replaces it, in this multimap. Write a "
     "std::map of std::vector; or, if no key repeats, VARVE_KLADDE_ALLOW(type)")]]
-void repeated_keys() {}
+bool repeated_keys() {
+  return true;
+}
+#undef VARVE_KLADDE_WARNING
 
 // They stay warnings under -Werror, because these types compiled in earlier releases.
 #pragma GCC diagnostic warning "-Wdeprecated-declarations"
+#pragma GCC diagnostic warning "-Wunused-result"
 
 template <class T>
 void check_struct() {

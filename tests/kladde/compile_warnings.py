@@ -166,7 +166,8 @@ EXPECTED = {
 }
 # The function and its type, as g++ and clang print them.
 NAMED = re.compile(
-    r"(?P<kind>\w+)(?:\(\) \[with T = |<)(?P<name>[\w:]+).* is deprecated: .*VARVE_KLADDE_ALLOW"
+    r"(?P<kind>\w+)(?:\(\) \[with T = |<)(?P<name>[\w:]+)"
+    r".*(?: is deprecated|nodiscard.): .*VARVE_KLADDE_ALLOW"
 )
 FORGOTTEN = re.compile(r"enumeration value .(?P<name>\w+). not handled in (?P<kind>switch)")
 FLAGS = (

@@ -165,7 +165,7 @@ struct SummedLog {
       base::ByteCursor cursor(base::ByteSpan(sums).subspan(std::min<std::size_t>(at, sums.size())));
       const auto length = cursor.u64le();
       const auto crc = cursor.u32le();
-      if (crc && *length > end && *length <= log.size() &&
+      if (length && crc && *length > end && *length <= log.size() &&
           base::crc32c(base::ByteSpan(log).first(*length)) == *crc) {
         end = *length;
       }

@@ -29,6 +29,8 @@ if(VARVE_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # Spares a first build the extra run of the preprocessor.
     list(APPEND varve_cache_settings CCACHE_DEPEND=1)
+    # ccache does not recognise a script named c++, and then shares no precompiled header.
+    list(APPEND varve_cache_settings CCACHE_COMPILERTYPE=gcc)
   endif()
   # Both compilers are faster with their heap in huge pages.
   set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env GLIBC_TUNABLES=glibc.malloc.hugetlb=1

@@ -23,6 +23,7 @@ endfunction()
 
 function(varve_compile_by_clang target)
   set(launcher ${CMAKE_CXX_COMPILER_LAUNCHER})
+  list(REMOVE_ITEM launcher CCACHE_COMPILERTYPE=gcc)
   list(INSERT launcher -2 "CCACHE_COMPILER=${VARVE_TEST_COMPILER}")
   set_target_properties(${target} PROPERTIES CXX_COMPILER_LAUNCHER "${launcher}")
   target_compile_options(${target} PRIVATE -Wno-unknown-warning-option -Wno-deprecated-declarations

@@ -119,7 +119,7 @@ for await (const line of process.stdin) {
     await plcClient.updateHandle(did, signer, handle);
     continue;
   }
-  await plcClient.updateAtprotoKey(did, signer, key);
+  await plcClient.updateAtprotoSigningKey(did, signer, key);
   await plcClient.updatePds(did, signer, url);
 }
 process.exit(0);

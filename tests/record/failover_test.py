@@ -6,6 +6,7 @@ import json
 import pathlib
 import re
 import shutil
+import socket
 import sqlite3
 import subprocess
 import unittest
@@ -255,6 +256,10 @@ class Restores(Recording):
         self.record(self.server.url, "--from", 1, "--limit", sum(map(len, parts)))
         varve("mirror", self.server.url, self.directory / "mirror")
         self.server.stop()
+        # Keeps the port from other tests until the restart. The server can still listen on it.
+        held = self.listen(socket.socket())
+        held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        held.bind(("127.0.0.1", self.server.port))
 
     def restart(self) -> str:
         port = self.server.port

@@ -2,15 +2,14 @@
 cmake_minimum_required(VERSION 3.25...4.4)
 # pip calls the default compiler by another name, and the name is part of the compiler cache's key.
 if(SKBUILD AND "$ENV{CXX}" MATCHES "^([^ ]+)( -pthread)?$")
-  find_program(varve_named_compiler "${CMAKE_MATCH_1}" NO_CACHE)
-  find_program(varve_default_compiler c++ NO_CACHE)
-  if(varve_named_compiler AND varve_default_compiler)
-    # The two names may be links to one program, or copies of one script.
-    file(SHA256 "${varve_named_compiler}" varve_named_compiler)
-    file(SHA256 "${varve_default_compiler}" varve_default_compiler)
-    if(varve_named_compiler STREQUAL varve_default_compiler)
-      set(ENV{CXX} c++)
-    endif()
+  # The two names may be links or scripts, so compare the commands that each would run.
+  set(varve_dry_run "-###" -E -x c++ /dev/null)
+  execute_process(COMMAND "${CMAKE_MATCH_1}" ${varve_dry_run} ERROR_VARIABLE varve_named_commands)
+  execute_process(COMMAND c++ ${varve_dry_run} ERROR_VARIABLE varve_default_commands)
+  string(REGEX REPLACE "COLLECT_GCC=[^\n]*" "" varve_named_commands "${varve_named_commands}")
+  string(REGEX REPLACE "COLLECT_GCC=[^\n]*" "" varve_default_commands "${varve_default_commands}")
+  if(varve_named_commands AND varve_named_commands STREQUAL varve_default_commands)
+    set(ENV{CXX} c++)
   endif()
 endif()
 project(varve VERSION 0.9.0 LANGUAGES C CXX

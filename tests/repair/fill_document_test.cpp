@@ -205,6 +205,49 @@ TEST_F(FillOfEntries, NoneThatIsUnchangedSinceTheBackupIsLostAndNoneIsInvented) 
   EXPECT_GT(taken, 100U);
 }
 
+TEST_F(FillOfEntries, TheReportWarnsWhereItMayNameTheWrongIndexOfALostElement) {
+  const auto save = [this](const Larder& value) {
+    auto document = done(kladde::Document<Larder>::open_or_create(disk, k_path));
+    done(document.root().set(value));
+    done(document.close());
+  };
+  Larder value;
+  std::generate_n(std::back_inserter(value.list), 200, [this] { return next_text(); });
+  save(value);
+  done(disk.put("/copy", done(disk.get(k_path))));
+  std::generate_n(std::back_inserter(value.list), 200, [this] { return next_text(); });
+  save(value);
+  value.list[3] += " changed";
+  save(value);
+  value.list.erase(value.list.begin() + 10);
+  save(value);
+  const base::Bytes intact = done(disk.get(k_path));
+  int misnamed = 0;
+  int certain = 0;
+  for (std::uint64_t page = 2; page < intact.size() / k_page_bytes; ++page) {
+    const SalvageReport report = salvage_without_page(intact, page);
+    const auto lost = std::ranges::find(report.consequences, "entries_lost", &Consequence::code);
+    if (lost == report.consequences.end() ||
+        std::ranges::count(report.consequences, Consequence::Harm::wrong, &Consequence::harm)) {
+      continue;
+    }
+    const Larder kept = value_at(report.target);
+    Json::Array missing;
+    for (std::size_t i = 0; i < value.list.size(); ++i) {
+      if (std::ranges::count(kept.list, value.list[i]) == 0) {
+        missing.emplace_back("/list/" + std::to_string(i));
+      }
+    }
+    const bool warns = lost->message.contains("other indexes");
+    const bool is_right = Json(lost->items).text() == Json(missing).text();
+    EXPECT_TRUE(is_right || warns) << page;
+    misnamed += is_right ? 0 : 1;
+    certain += warns ? 0 : 1;
+  }
+  EXPECT_GT(misnamed, 0);
+  EXPECT_GT(certain, 0);
+}
+
 TEST_F(FillOfEntries, ABackupOfTheLastFlushSuppliesTheNewerHeader) {
   run_program(300);
   run_program(150);

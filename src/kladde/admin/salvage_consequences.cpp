@@ -66,8 +66,13 @@ void state_lost_entries(const SalvageSource& source, const ValueDamage& damage,
             ", which cannot be dropped and so become zero or empty",
         invented);
   }
-  add("entries_lost", Bound::exact, named.size(),
-      "the document loses " + entries_text(named.size()), named);
+  std::string lost = "the document loses " + entries_text(named.size());
+  if (damage.has_doubtful_indexes) {
+    lost +=
+        "; if a vector's elements have moved since the backup, the lost ones may have other "
+        "indexes, so compare that vector with the backup's";
+  }
+  add("entries_lost", Bound::exact, named.size(), std::move(lost), named);
   const std::vector<std::string>& missing = damage.only_in_backup;
   std::string unnamed =
       "the document loses up to " + entries_text(nameless) + " whose keys are lost too";

@@ -90,6 +90,21 @@ class CandidateParts {
     return nullptr;
   }
 
+  // Whether some places without their own bytes are filled and others are not. Nothing then shows
+  // which of them had the backup's elements, because these may have moved.
+  bool may_have_changed_places(const ValueParts& own,
+                               const std::vector<const ValuePart*>& chosen) const {
+    bool has_filled = false;
+    bool has_unfilled = false;
+    for (std::size_t i = 0; i < chosen.size(); ++i) {
+      if (!own_.is_intact(own.parts[i].from, own.parts[i].to)) {
+        has_filled = has_filled || chosen[i] != nullptr;
+        has_unfilled = has_unfilled || chosen[i] == nullptr;
+      }
+    }
+    return has_filled && has_unfilled;
+  }
+
   base::ByteSpan bytes_of(const ValuePart& part) const { return bytes_of_part(saved_, part); }
 
  private:
@@ -254,6 +269,9 @@ class ValueGraft {
     }
     if (container.kind == ValueParts::Kind::entries) {
       name_missing_keys(container, saved, chosen);
+    } else if (container.kind == ValueParts::Kind::elements &&
+               candidates.may_have_changed_places(container, chosen)) {
+      damage_.has_doubtful_indexes = true;
     }
     return {};
   }

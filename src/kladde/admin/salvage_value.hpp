@@ -77,6 +77,8 @@ struct ValueDamage {
   Transaction repair;
   bool lost_types = false;
   bool has_types_from_backup = false;
+  // A vector loses elements, whose real indexes may be among those in `from_backup`.
+  bool has_doubtful_indexes = false;
   bool examined = false;               // the types are intact and understood
   const char* needs_backup = nullptr;  // the reason, if the value cannot be examined
 };

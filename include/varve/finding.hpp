@@ -38,6 +38,9 @@ struct Finding {
   Number expected;
   Number actual;
   std::string message;
+  // The unit's checksums match, but it has a tag, kind, key, flag or version that this build does
+  // not know. The verdict is then unknown, and no repair drops the unit.
+  bool is_newer = false;
 };
 
 // Receives findings as they are met, in log order. Implementations must be cheap: a checker calls

@@ -23,6 +23,7 @@ inline constexpr const char* k_interrupted = "interrupted";
 inline constexpr const char* k_invalid_request = "InvalidRequest";
 inline constexpr const char* k_key_missing = "key-missing";
 inline constexpr const char* k_line_length = "line_length";
+inline constexpr const char* k_newer_data = "newer-data";
 inline constexpr const char* k_no_listener = "no_listener";
 inline constexpr const char* k_not_found = "not_found";
 inline constexpr const char* k_not_offered = "not_offered";

@@ -3,6 +3,7 @@
 // those of an event loop that leaves the syncs to another thread.
 #pragma once
 
+#include <format>
 #include <thread>
 
 #include "bench/arena_outbox.hpp"
@@ -15,7 +16,7 @@ inline void synced_records(Runner& runner, const std::string& directory, std::si
                            const std::string& size) {
   constexpr std::uint64_t k_count = 24;  // several segments of the largest records
   for (const Timing timing : {Timing::wall, Timing::cpu}) {
-    const std::string name = fmt::format("synced records of {}, {} time", size,
+    const std::string name = std::format("synced records of {}, {} time", size,
                                          timing == Timing::cpu ? "processor" : "elapsed");
     if (!runner.wants(name)) {
       continue;

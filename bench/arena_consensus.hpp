@@ -3,6 +3,7 @@
 // thread appends durably, reads from several threads, and replacing the last record.
 #pragma once
 
+#include <format>
 #include <thread>
 
 #include "bench/arena_outbox.hpp"
@@ -44,8 +45,8 @@ class ConsensusRows {
   void reads(std::uint64_t page, unsigned threads, bool with_writer) {
     constexpr std::uint64_t k_reads = 20'000;  // of each thread
     const Measurement measurement{
-        fmt::format("consensus log: random reads of {}, {}", page,
-                    with_writer ? "during synced appends" : fmt::format("{} threads", threads)),
+        std::format("consensus log: random reads of {}, {}", page,
+                    with_writer ? "during synced appends" : std::format("{} threads", threads)),
         "reads", k_reads * threads};
     const auto run_on = [&](auto& side) -> std::function<void()> {
       std::vector<decltype(entry_reader(side.store))> readers;

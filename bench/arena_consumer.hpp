@@ -13,6 +13,7 @@
 
 #include <atomic>
 #include <csignal>
+#include <format>
 
 #include "bench/arena_outbox.hpp"
 #include "varve/arena_consumer.hpp"
@@ -209,14 +210,14 @@ inline void outbox_with_consumer(Runner& runner, const std::string& directory, s
   // With batches of 100, each run fills and removes a segment, and includes SQLite's checkpoints.
   const bool is_large = record_bytes > k_outbox_record_bytes;
   const std::uint64_t batches = runner.quick() || is_large ? 40 : 400;
-  const std::string kind = is_large ? fmt::format(" of {} KB messages", record_bytes / 1000) : "";
+  const std::string kind = is_large ? std::format(" of {} KB messages", record_bytes / 1000) : "";
   const Measurement measurement{
-      fmt::format("outbox{} with a consumer process, batches of {}", kind, batch), "records",
+      std::format("outbox{} with a consumer process, batches of {}", kind, batch), "records",
       batches * batch};
   if (!runner.wants(measurement.name)) {
     return;
   }
-  const std::string path = fmt::format("{}/consumed-{}-{}-", directory, batch, record_bytes);
+  const std::string path = std::format("{}/consumed-{}-{}-", directory, batch, record_bytes);
   TwoProcesses<SqliteOutbox, TableConsumer<SqliteOutbox>> sqlite(path + "sqlite", batch,
                                                                  record_bytes);
   TwoProcesses<LmdbOutbox, TableConsumer<LmdbOutbox>> lmdb(path + "lmdb", batch, record_bytes);

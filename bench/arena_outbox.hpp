@@ -3,11 +3,11 @@
 // drop is durable, and the calls whose cost must not grow with the log.
 #pragma once
 
-#include <fmt/format.h>
 #include <lmdb.h>
 #include <sqlite3.h>
 
 #include <array>
+#include <format>
 #include <random>
 
 #include "base/bytes.hpp"
@@ -251,12 +251,12 @@ inline void outbox(Runner& runner, const std::string& directory, std::uint64_t b
                    std::uint64_t backlog) {
   // With batches of 100, each run fills and removes a segment, and includes SQLite's checkpoints.
   constexpr std::uint64_t k_rounds = 400;
-  const Measurement measurement{fmt::format("outbox, batches of {}, {} waiting", batch, backlog),
+  const Measurement measurement{std::format("outbox, batches of {}, {} waiting", batch, backlog),
                                 "records", k_rounds * batch};
   if (!runner.wants(measurement.name)) {
     return;
   }
-  const std::string path = fmt::format("{}/outbox-{}-{}-", directory, batch, backlog);
+  const std::string path = std::format("{}/outbox-{}-{}-", directory, batch, backlog);
   LmdbOutbox lmdb(path + "lmdb");
   SqliteOutbox sqlite(path + "sqlite");
   VarveOutbox lazy(path + "lazy", true);

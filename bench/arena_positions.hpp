@@ -4,10 +4,10 @@
 #pragma once
 
 #include <fcntl.h>
-#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <format>
 #include <random>
 #include <string>
 #include <vector>
@@ -24,7 +24,7 @@ namespace varve::bench {
 inline void read_at_positions(Runner& runner, const std::string& directory, std::uint64_t records) {
   constexpr std::size_t k_reads = 10'000;
   constexpr std::size_t k_payload_bytes = 100;
-  const Measurement measurement{fmt::format("read at a position among {} records", records),
+  const Measurement measurement{std::format("read at a position among {} records", records),
                                 "reads", k_reads, Timing::cpu};
   if (!runner.wants(measurement.name)) {
     return;
@@ -76,13 +76,13 @@ inline std::string document_transaction(std::uint64_t number) {
   std::string text;
   std::string terms;
   for (std::uint64_t i = 0; i < 40; ++i) {
-    const std::string word = fmt::format("w{:02}x{}", i, (number * 31 + i * 7) % 997);
+    const std::string word = std::format("w{:02}x{}", i, (number * 31 + i * 7) % 997);
     text += word + " ";
-    terms += fmt::format("{}\"{}\":1", i == 0 ? "" : ",", word);
+    terms += std::format("{}\"{}\":1", i == 0 ? "" : ",", word);
   }
-  const std::string id = fmt::format("doc-{}", number);
+  const std::string id = std::format("doc-{}", number);
   return std::string(arena::k_txn2_magic) +
-         fmt::format(R"([{{"Document":{{"id":"{}","source_uri":null,"version":"1","metadata":{{}},)"
+         std::format(R"([{{"Document":{{"id":"{}","source_uri":null,"version":"1","metadata":{{}},)"
                      R"("chunks":[{{"id":"{}","text":"{}","start_byte":0,"end_byte":{},)"
                      R"("vector":{{"dim":4096,"indices":[3,77,1024,2900]}},"embedding":null,)"
                      R"("terms":{{{}}},"word_count":40,"stemmed":true}}]}}}}])",

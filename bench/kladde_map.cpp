@@ -7,14 +7,15 @@
 // and the slower mode of LMDB run once. With --quick, sizes are a twentieth.
 //
 // An aged map has had three overwrites per key; its small values have 20 to 100 bytes.
-#include <fmt/format.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <array>
 #include <charconv>
 #include <chrono>
+#include <format>
 #include <numeric>
+#include <print>
 
 #include "base/checksum.hpp"
 #include "bench/kladde_map_stores.hpp"
@@ -296,8 +297,8 @@ std::string cell_of(const Workload& load, const Figures& figures) {
   const double longest_ms = 1000 * figures.longest_seconds;
   const std::string commit = load.work == Work::lookups || load.work == Work::reopen
                                  ? ""
-                                 : fmt::format("{:.{}f} ms, ", longest_ms, longest_ms < 10 ? 1 : 0);
-  return fmt::format(" {:.{}g} s, {}{:.0f} MiB |", figures.seconds, figures.seconds < 10 ? 2 : 3,
+                                 : std::format("{:.{}f} ms, ", longest_ms, longest_ms < 10 ? 1 : 0);
+  return std::format(" {:.{}g} s, {}{:.0f} MiB |", figures.seconds, figures.seconds < 10 ? 2 : 3,
                      commit, figures.peak_mib);
 }
 
@@ -335,13 +336,13 @@ void compare(bench::Runner& runner, const std::string& directory, const Workload
   if (load.aged) {
     for (const std::size_t peer : {1, 2}) {
       const Figures theirs = median_of(runs[peer]);
-      runner.note(fmt::format("{}, processor time over {}", name, k_entrants[peer].name),
+      runner.note(std::format("{}, processor time over {}", name, k_entrants[peer].name),
                   ours.processor_seconds / theirs.processor_seconds, "times");
-      runner.note(fmt::format("{}, that of the worst commit over {}", name, k_entrants[peer].name),
+      runner.note(std::format("{}, that of the worst commit over {}", name, k_entrants[peer].name),
                   ours.longest_processor_seconds / theirs.longest_processor_seconds, "times");
     }
   }
-  table += fmt::format("| {} |{}{}{}\n", name, cell_of(load, ours), cell_of(load, lmdb),
+  table += std::format("| {} |{}{}{}\n", name, cell_of(load, ours), cell_of(load, lmdb),
                        cell_of(load, runs[3][0]));
 }
 
@@ -365,9 +366,9 @@ void compare_processor_time(bench::Runner& runner, const std::string& directory,
   for (const auto& [what, figure] : {std::pair{"total", &Figures::processor_seconds},
                                      {"longest commit", &Figures::longest_processor_seconds}}) {
     const double ours = median_of(runs[0], figure).*figure;
-    runner.note(fmt::format("{}, {}", load.name, what), 1000 * ours, "ms");
+    runner.note(std::format("{}, {}", load.name, what), 1000 * ours, "ms");
     for (std::size_t i = 1; i < entrants.size(); ++i) {
-      runner.note(fmt::format("{}, {} over {}", load.name, what, entrants[i].name),
+      runner.note(std::format("{}, {} over {}", load.name, what, entrants[i].name),
                   ours / median_of(runs[i], figure).*figure, "times");
     }
   }
@@ -417,7 +418,7 @@ void note_limits(bench::Runner& runner, const std::string& directory, std::uint3
                 long_run.last_tenth_seconds / long_run.first_tenth_seconds, "times");
   }
   for (const std::uint32_t pairs : {keys / 10 * 3, 3 * keys}) {
-    if (const std::string name = fmt::format("{} aged pairs", pairs); runner.wants(name)) {
+    if (const std::string name = std::format("{} aged pairs", pairs); runner.wants(name)) {
       constexpr std::uint32_t k_mean_value_chars = 60;
       const double data_bytes = 1.0 * pairs * (k_key_chars + k_mean_value_chars);
       const Figures aged = run<bench::KladdeMap>(

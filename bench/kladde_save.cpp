@@ -6,7 +6,6 @@
 //
 // The value is a simulation of cells, of about 1 MB and 30 MB; with --quick only the former.
 #include <fcntl.h>
-#include <fmt/format.h>
 #include <malloc.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -17,6 +16,7 @@
 #include <cereal/types/unordered_map.hpp>
 #include <cereal/types/variant.hpp>
 #include <cereal/types/vector.hpp>
+#include <format>
 #include <random>
 
 #include "bench/harness.hpp"
@@ -97,7 +97,7 @@ Cell make_cell(std::mt19937_64& random) {
     Neuron& neuron = cell.function.emplace<Neuron>();
     std::generate_n(std::back_inserter(neuron.weights), 16, real);
   }
-  cell.name = random() % 8 == 0 ? fmt::format("cell {}", cell.id % 100'000) : "";
+  cell.name = random() % 8 == 0 ? std::format("cell {}", cell.id % 100'000) : "";
   return cell;
 }
 
@@ -220,7 +220,7 @@ class SaveBench {
 
  private:
   std::string name_of(std::string_view row) const {
-    return fmt::format("{}, {} MB", row, megabytes_);
+    return std::format("{}, {} MB", row, megabytes_);
   }
 
   template <class T>

@@ -15,7 +15,6 @@
 //   samples   writes nothing, and prints some posts, accounts and threads of them to look up
 //
 // An event is a function of its seq, so a deletion finds its record without any state.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
@@ -24,6 +23,7 @@
 #include <cstdlib>
 #include <ctime>
 #include <map>
+#include <print>
 #include <string>
 #include <thread>
 #include <vector>
@@ -372,7 +372,7 @@ void plant_references(Events& events) {
       } else {
         add_post_uri(name, events, subject);
       }
-      fmt::print("{}\t{}\t{}\n", collection == k_follow ? "follows" : "likes", name, count);
+      std::print("{}\t{}\t{}\n", collection == k_follow ? "follows" : "likes", name, count);
     }
   }
 }
@@ -385,7 +385,7 @@ void print_samples(const Events& events) {
   const auto print_post = [&](std::string_view kind, std::uint64_t seq, std::uint64_t count) {
     std::string uri;
     add_post_uri(uri, events, seq);
-    fmt::print("{}\t{}\t{}\n", kind, uri, count);
+    std::print("{}\t{}\t{}\n", kind, uri, count);
   };
   std::map<std::uint64_t, std::uint64_t> posts = {{0, 0}, {30, 0}, {3000, 0}};  // by account
   std::map<std::uint64_t, std::uint64_t> replies;                               // by root
@@ -426,7 +426,7 @@ void print_samples(const Events& events) {
   for (const auto& [account, count] : posts) {
     std::string did;
     add_did(did, account);
-    fmt::print("account\t{}\t{}\n", did, count);
+    std::print("account\t{}\t{}\n", did, count);
   }
   for (const auto& [root, count] : replies) {
     print_post("thread", root, count);
@@ -467,7 +467,7 @@ Result<void> print_zstd_times(const std::string& path) {
     }
   }
   constexpr double k_scale = static_cast<double>(k_stride) / CLOCKS_PER_SEC;
-  fmt::print("{} {} {}\n", blocks, static_cast<double>(decompressing) * k_scale,
+  std::print("{} {} {}\n", blocks, static_cast<double>(decompressing) * k_scale,
              static_cast<double>(compressing) * k_scale);
   return {};
 }
@@ -510,7 +510,7 @@ Result<void> run(const std::vector<std::string>& words) {
 int main(int count, char** words) {
   const Result<void> done = run({words + 1, words + count});
   if (!done) {
-    fmt::print(stderr, "{}\n", done.error().text());
+    std::print(stderr, "{}\n", done.error().text());
   }
   return done ? EXIT_SUCCESS : EXIT_FAILURE;
 }

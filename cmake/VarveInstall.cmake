@@ -55,7 +55,7 @@ if("cctz" IN_LIST varve_all_needs)
 endif()
 # The library files that Varve is compiled with, a shared one under its SONAME. A target that a
 # parent project builds has no such file, and the installed package looks for its package instead.
-foreach(name crypto simdjson fmt)
+foreach(name crypto simdjson)
   if(NOT name IN_LIST varve_all_needs)
     continue()
   endif()

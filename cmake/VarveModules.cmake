@@ -110,7 +110,7 @@ function(varve_add_precompiled_headers)
   foreach(heat ${varve_heats})
     varve_object_library(varve.precompiled.${heat} ${heat} "${CMAKE_CURRENT_BINARY_DIR}/precompiled.cpp")
     target_link_libraries(varve.precompiled.${heat} PRIVATE ${libraries})
-    varve_precompile(varve.precompiled.${heat} ${varve_fmt_header} <varve/store.hpp>)
+    varve_precompile(varve.precompiled.${heat} <varve/store.hpp>)
   endforeach()
 endfunction()
 

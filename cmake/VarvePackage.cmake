@@ -23,7 +23,7 @@ set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME libvarve-dev)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 string(CONCAT CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
   "varve (= ${PROJECT_VERSION}), libisal-dev, liblz4-dev, libzstd-dev, libxxhash-dev, libssl-dev, "
-  "libfmt-dev, libsimdjson-dev, libsqlite3-dev, libargon2-dev, libcctz-dev, libutf8proc-dev")
+  "libsimdjson-dev, libsqlite3-dev, libargon2-dev, libcctz-dev, libutf8proc-dev")
 set(CPACK_COMPONENT_RUNTIME_DESCRIPTION
     "The program, its manual pages and completions, and the shared library.")
 set(CPACK_COMPONENT_DEVELOPMENT_DESCRIPTION

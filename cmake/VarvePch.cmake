@@ -9,15 +9,8 @@ if(VARVE_PCH AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
 endif()
 
 set(varve_standard_headers <algorithm> <array> <chrono> <condition_variable> <cstdint> <deque>
-    <expected> <filesystem> <functional> <map> <memory> <mutex> <optional> <ranges> <set> <span>
-    <string> <string_view> <thread> <unordered_map> <unordered_set> <variant> <vector>)
-
-# In an unoptimised build, a pragma of fmt makes g++ leave __OPTIMIZE__ defined after a precompiled
-# header. <immintrin.h> then declares its functions in a form that needs the optimiser.
-set(varve_fmt_header <fmt/format.h>)
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT CMAKE_BUILD_TYPE STREQUAL "Release")
-  set(varve_fmt_header "")
-endif()
+    <expected> <filesystem> <format> <functional> <map> <memory> <mutex> <optional> <ranges> <set>
+    <span> <string> <string_view> <thread> <unordered_map> <unordered_set> <variant> <vector>)
 
 # Precompiles the standard headers, and any further ones given, for one target.
 function(varve_precompile target)

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "bindings/python/requests.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
+#include "base/format.hpp"
 #include "base/time_text.hpp"
 #include "base/words.hpp"
 #include "encoders/report_json.hpp"
@@ -31,7 +30,7 @@ void refuse_keyword(const Format& format, const char* kind, const std::string& n
   };
   (std::ranges::for_each(specs, add), ...);
   std::ranges::replace(known, '-', '_');
-  refuse(name, fmt::format("{} has no {} '{}' (available: {})", format.name(), kind, name, known));
+  refuse(name, base::format("{} has no {} '{}' (available: {})", format.name(), kind, name, known));
 }
 
 // varve.Error(text) with what the error knows as attributes.

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 varve_module(base HOTTEST
   FOLDERS .
-  LIBRARIES system fmt isal xxhash)
+  LIBRARIES system isal xxhash)
 
 # Each further library has a folder, so that a product links only its own.
 varve_module(base_lz4 HOTTEST

@@ -3,8 +3,6 @@
 // XXH3-64 of the bytes before its comma, as 16 hexadecimal digits.
 #pragma once
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cstdint>
 #include <span>
@@ -12,6 +10,7 @@
 #include <string_view>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 
 namespace varve::base {
 
@@ -19,7 +18,7 @@ inline constexpr std::string_view k_note_checksum_member = R"(,"checksum":)";
 
 // `members` is an object without its closing brace.
 inline std::string end_of_note(std::string_view members) {
-  return fmt::format("{}\"{:016x}\"}}", k_note_checksum_member, xxh3_64(as_bytes(members)));
+  return base::format("{}\"{:016x}\"}}", k_note_checksum_member, xxh3_64(as_bytes(members)));
 }
 
 // The text of an object that has members, with the checksum and a line feed.

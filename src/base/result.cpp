@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "varve/result.hpp"
 
-#include <fmt/format.h>
-
 #include <cerrno>
 #include <cstring>
 #include <system_error>
 
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 
 namespace varve {
@@ -16,13 +15,13 @@ std::string to_text(Number number) {
     case NumberStyle::none:
       return {};
     case NumberStyle::decimal:
-      return fmt::format("{}", number.value);
+      return base::format("{}", number.value);
     case NumberStyle::hex8:
-      return fmt::format("0x{:02X}", number.value);
+      return base::format("0x{:02X}", number.value);
     case NumberStyle::hex32:
-      return fmt::format("0x{:08X}", number.value);
+      return base::format("0x{:08X}", number.value);
     case NumberStyle::hex64:
-      return fmt::format("0x{:016X}", number.value);
+      return base::format("0x{:016X}", number.value);
   }
   return {};
 }
@@ -32,13 +31,13 @@ std::string Error::text() const {
   if (!path.empty()) {
     out = path;
     if (offset != 0 || length != 0) {
-      out += fmt::format(" at byte {}", offset);
+      out += base::format(" at byte {}", offset);
     }
     out += ": ";
   }
   out += message.empty() ? reason : message;
   if (expected.present() && actual.present()) {
-    out += fmt::format(" (expected {}, found {})", to_text(expected), to_text(actual));
+    out += base::format(" (expected {}, found {})", to_text(expected), to_text(actual));
   }
   return out;
 }
@@ -57,7 +56,7 @@ std::unexpected<Error> fail_errno(int system_errno, std::string call, std::strin
   Error error;
   error.code = ErrorCode::io;
   error.system_errno = system_errno;
-  error.message = fmt::format("{}: {}", call, std::generic_category().message(system_errno));
+  error.message = base::format("{}: {}", call, std::generic_category().message(system_errno));
   error.reason = std::move(call);
   error.path = std::move(path);
   return std::unexpected(std::move(error));

@@ -3,8 +3,6 @@
 // creates and loads what is missing, up to the stored cursor, and follow_changes() continues there.
 #include "database/export_database.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 

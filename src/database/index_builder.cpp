@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/index_builder.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "database/drivers/postgres_locks.hpp"
 
@@ -68,13 +67,13 @@ std::string IndexBuilder::statement_of(const IndexStep& step) const {
   switch (step.kind) {
     case IndexStep::Kind::build: {
       const auto table = std::ranges::find(layout_.tables, step.target.table, &SqlTable::name);
-      return fmt::format("create index concurrently {} {}", name,
-                         page_index_target(database_.dialect(), *table, step.target.column));
+      return base::format("create index concurrently {} {}", name,
+                          page_index_target(database_.dialect(), *table, step.target.column));
     }
     case IndexStep::Kind::drop:
       return "drop index concurrently " + name;
     case IndexStep::Kind::rename:
-      return fmt::format("alter index {} rename to {}", name, base::in_quotes(step.new_name));
+      return base::format("alter index {} rename to {}", name, base::in_quotes(step.new_name));
   }
   std::unreachable();
 }
@@ -89,7 +88,7 @@ void IndexBuilder::give_up(const Error& error) {
   running_.reset();
   state_ = State::failed;
   due_at_ = Clock::now() + k_index_retry_interval;
-  const std::string warning = fmt::format(
+  const std::string warning = base::format(
       "{} cannot be created: {}; the feed tries again later, and at its next "
       "start, unless you run: {}",
       subject_, error.message, statement_);
@@ -110,14 +109,14 @@ Result<void> IndexBuilder::start_next_step() {
   if (!step) {
     return {};
   }
-  subject_ = fmt::format("the index of {}.{}", step->target.table, step->target.column);
+  subject_ = base::format("the index of {}.{}", step->target.table, step->target.column);
   if (!others.empty()) {
-    say_once(fmt::format("{} waits for the earlier build of {}", subject_, others));
+    say_once(base::format("{} waits for the earlier build of {}", subject_, others));
     due_at_ = Clock::now() + k_other_build_interval;
     return {};
   }
   if (step->kind == IndexStep::Kind::build) {
-    say_once(fmt::format("building {} in the background", subject_));
+    say_once(base::format("building {} in the background", subject_));
   }
   statement_ = statement_of(*step);
   due_at_ = Clock::now() + k_index_watch_interval;
@@ -152,7 +151,7 @@ Result<void> IndexBuilder::watch_step() {
                    {statement_}));
   VARVE_TRY(database_.run("commit"));
   if (!blockers.empty()) {
-    say_once(fmt::format("{} waits for the transaction of {}", subject_, blockers));
+    say_once(base::format("{} waits for the transaction of {}", subject_, blockers));
   }
   return {};
 }

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/load.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <iterator>
 #include <unordered_set>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "engine/function_sink.hpp"
 
@@ -18,11 +17,12 @@ namespace {
 Result<std::unordered_set<std::string>> invalid_among(Database& database,
                                                       const DatabaseLayout::Table& table,
                                                       const Database::Texts& uris) {
-  VARVE_ASSIGN(const auto found,
-               database.for_keys(fmt::format("select uri from {} where uri {} and {} is not null",
-                                             base::in_quotes(table.name), database.dialect().is_key,
-                                             base::in_quotes(table.validation.column)),
-                                 uris));
+  VARVE_ASSIGN(
+      const auto found,
+      database.for_keys(base::format("select uri from {} where uri {} and {} is not null",
+                                     base::in_quotes(table.name), database.dialect().is_key,
+                                     base::in_quotes(table.validation.column)),
+                        uris));
   return std::unordered_set<std::string>(found.begin(), found.end());
 }
 
@@ -105,13 +105,13 @@ Result<void> DatabaseLoad::fill(std::size_t table) {
   // Of the deletions in the gap, the database remembers only those of accounts.
   VARVE_ASSIGN(
       const auto ended,
-      database.run(fmt::format(
+      database.run(base::format(
           "select t.uri from {} t join {} a on a.did = t.did "
           "where a.status = 'deleted' and t.witnessed_at < a.witnessed_at and t.seq <= {}",
           base::in_quotes(target.name), session.run.layout.own("accounts"), *guarded_seq)));
   session.run.observer.warn(
-      fmt::format("the new table {} lacks the changes in the archive's gaps, including deletions",
-                  target.name));
+      base::format("the new table {} lacks the changes in the archive's gaps, including deletions",
+                   target.name));
   return session.writer.remove(target, ended);
 }
 

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/recheck.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <chrono>
 #include <deque>
@@ -11,6 +8,7 @@
 #include <vector>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "database/app_set_up.hpp"
 #include "database/database_feed.hpp"
@@ -55,9 +53,9 @@ class TableRecheck {
       return {};
     }));
     if (rows_before_ >= k_min_announced_rows) {
-      run_.observer.say(
-          fmt::format("checking {} rows of {}; if that is interrupted, the next start continues it",
-                      rows_before_, table_.name));
+      run_.observer.say(base::format(
+          "checking {} rows of {}; if that is interrupted, the next start continues it",
+          rows_before_, table_.name));
     }
     VARVE_TRY(load_.read_live_rows(
         at_, false, [this](DatabaseLoad::Rows some) { return take(some); }, check_.through_seq));
@@ -71,9 +69,9 @@ class TableRecheck {
  private:
   std::string progress_key() const {
     const std::string text =
-        fmt::format("{} {} {} {}", fmt::join(table_.entry.lines(), ","), limits_.cursor.text(),
-                    load_.guarded_seq.value_or(0), limits_.incomplete_until_us.value_or(0));
-    return fmt::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
+        base::format("{} {} {} {}", base::join(table_.entry.lines(), ","), limits_.cursor.text(),
+                     load_.guarded_seq.value_or(0), limits_.incomplete_until_us.value_or(0));
+    return base::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
   }
 
   // A transaction that locks out no writer.

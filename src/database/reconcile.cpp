@@ -5,12 +5,12 @@
 // 2. Doubt each row that the log ends somewhere, or that it would have to contain.
 // 3. Put the live records, which clears their doubt.
 // 4. Say what remains in doubt, and then remove it.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <map>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/whole_number.hpp"
 #include "database/load.hpp"
@@ -83,8 +83,8 @@ class Reconcile {
     const bool folds = !run_.options.dry_run;
     if (folds) {
       VARVE_TRY(database_.run(
-          fmt::format("create temporary table varve_folded as select {} from {} where 1 = 0",
-                      folded.column_list(), layout_.own("accounts"))));
+          base::format("create temporary table varve_folded as select {} from {} where 1 = 0",
+                       folded.column_list(), layout_.own("accounts"))));
       VARVE_TRY(database_.run("create unique index varve_folded_did on varve_folded (did)"));
       VARVE_TRY(writer_.status_times.remember_takedowns());
     }
@@ -114,7 +114,7 @@ class Reconcile {
     }
     if (writer_.waiting.exists() && !run_.options.dry_run) {
       VARVE_TRY(database_.for_keys(
-          fmt::format("delete from {} where did {}", layout_.own(k_waiting_table), is_key_), cut));
+          base::format("delete from {} where did {}", layout_.own(k_waiting_table), is_key_), cut));
     }
     for (const std::size_t at : tables_) {
       const Table& table = layout_.tables[at];
@@ -170,13 +170,12 @@ class Reconcile {
     VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*log));
     std::string in_holes = "1 = 0";
     for (const model::Gap& hole : extent.holes) {
-      in_holes += fmt::format(", seq between {} and {}", hole.first.value_or(0),
-                              hole.last.value_or(INT64_MAX));
+      in_holes += base::format(", seq between {} and {}", hole.first.value_or(0),
+                               hole.last.value_or(INT64_MAX));
     }
-    return fmt::format(
+    return base::format(
         "seq >= {} and witnessed_at >= {} and (1 = 1) not in ({})", first->last.value_or(0),
-        fmt::format(fmt::runtime(database_.dialect().time_of), first->time_us.value_or(0)),
-        in_holes);
+        base::format_runtime(database_.dialect().time_of, first->time_us.value_or(0)), in_holes);
   }
 
   // A deletion or a resync says nothing about a row that came after it, by both seq and time.
@@ -187,7 +186,7 @@ class Reconcile {
     };
     const Table& table = layout_.tables[at];
     const std::string name = base::in_quotes(table.name);
-    VARVE_ASSIGN(const auto texts, database_.query(fmt::format(
+    VARVE_ASSIGN(const auto texts, database_.query(base::format(
                                        "select seq, did, uri from {} where uri in (select uri{})",
                                        name, doubted(table))));
     std::vector<Doubted> rows;
@@ -215,12 +214,12 @@ class Reconcile {
     for (const Doubted& row : rows) {
       const auto [seq, time_us] = std::max(last[row.did], last[row.uri]);
       if (seq != 0 && seq < row.seq) {
-        VARVE_TRY(database_.run(
-            fmt::format("delete{} and uri in (select uri from {} where uri = $1 and "
-                        "witnessed_at >= {})",
-                        doubted(table), name,
-                        fmt::format(fmt::runtime(database_.dialect().time_of), time_us)),
-            {row.uri}));
+        VARVE_TRY(
+            database_.run(base::format("delete{} and uri in (select uri from {} where uri = $1 and "
+                                       "witnessed_at >= {})",
+                                       doubted(table), name,
+                                       base::format_runtime(database_.dialect().time_of, time_us)),
+                          {row.uri}));
       }
     }
     return {};
@@ -253,8 +252,8 @@ class Reconcile {
     // A recent resync may continue, so its rows wait as they do in the feed.
     const std::string open = doubted(table) + " and did " + is_key_;
     if (!run_.options.dry_run) {
-      VARVE_TRY(database_.for_keys(fmt::format("insert into {} select *{} on conflict do nothing",
-                                               layout_.own("varve_unconfirmed"), open),
+      VARVE_TRY(database_.for_keys(base::format("insert into {} select *{} on conflict do nothing",
+                                                layout_.own("varve_unconfirmed"), open),
                                    resyncing_));
     }
     VARVE_ASSIGN(const auto all, database_.run("select count(*)" + doubted(table)));
@@ -262,7 +261,7 @@ class Reconcile {
     VARVE_ASSIGN(const auto count, database_.run("select count(*)" + doubted(table)));
     announce(table, count.front(), difference);
     if (all != count) {
-      run_.observer.say(fmt::format(
+      run_.observer.say(base::format(
           "the number rises to {} unless a recent resync sends the other rows again", all.front()));
     }
     if (run_.options.dry_run) {
@@ -273,11 +272,11 @@ class Reconcile {
 
   void announce(const Table& table, const std::string& removed,
                 const DatabaseLoad::Difference& difference) {
-    run_.observer.say(fmt::format("--reconcile {} remove {} row(s) from {}, add {} and change {}",
-                                  run_.options.dry_run ? "would" : "will", removed, table.name,
-                                  difference.added, difference.changed));
+    run_.observer.say(base::format("--reconcile {} remove {} row(s) from {}, add {} and change {}",
+                                   run_.options.dry_run ? "would" : "will", removed, table.name,
+                                   difference.added, difference.changed));
     if (load_.guarded_seq) {
-      const std::string kept = fmt::format(
+      const std::string kept = base::format(
           "the database may have read what the archive lacks after seq {}, so {} keeps its earlier "
           "rows",
           *load_.guarded_seq, table.name);
@@ -286,15 +285,15 @@ class Reconcile {
         return;
       }
       run_.observer.warn(
-          fmt::format("{}, and ignores {} of the archive's; --trust-archive would take those", kept,
-                      difference.guarded));
+          base::format("{}, and ignores {} of the archive's; --trust-archive would take those",
+                       kept, difference.guarded));
     }
   }
 
   Result<void> remove_doubted(const Table& table) {
     constexpr std::size_t k_max_rows = 10'000;
     const std::string next =
-        fmt::format("select uri{} and uri > $1 order by uri limit {}", doubted(table), k_max_rows);
+        base::format("select uri{} and uri > $1 order by uri limit {}", doubted(table), k_max_rows);
     for (std::string after;;) {
       VARVE_ASSIGN(const auto uris, database_.run(next, {after}));
       if (uris.empty()) {

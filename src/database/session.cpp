@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/session.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 #include "database/gaps/descriptions.hpp"
 
@@ -61,7 +60,7 @@ void remember_losses(DatabaseSession& session, const model::Cursor& cursor) {
 
 Result<void> DatabaseSession::pass_finding(Finding finding, bool may_skip_damage) {
   if (finding.verdict == Verdict::torn ||
-      !reported.insert(fmt::format("{} {} {}", finding.file, finding.offset, finding.message))
+      !reported.insert(base::format("{} {} {}", finding.file, finding.offset, finding.message))
            .second) {
     return {};  // the end of a growing log, or what another pass of a load has met
   }
@@ -101,7 +100,7 @@ Result<void> DatabaseSession::count_rejected() {
 
 Result<void> DatabaseSession::open_changes() {
   VARVE_ASSIGN(const bool was_bypassed, writer.changes.open());
-  const std::string warning = fmt::format(
+  const std::string warning = base::format(
       "an earlier release of Varve has kept this database meanwhile, so {} lacks the changes of "
       "that time",
       run.layout.own_name(k_changes_table));
@@ -122,9 +121,9 @@ Result<void> DatabaseSession::begin(const model::Cursor& stored, const model::Cu
   const std::string place = run.layout.own("varve_place");
   VARVE_TRY(database.begin());
   VARVE_ASSIGN(const auto moved,
-               database.run(fmt::format("update {0} set cursor = $1 where cursor = $2 and "
-                                        "layout = 1 and cast({1} as text) = $3 returning {1}",
-                                        place, database.dialect().row_version),
+               database.run(base::format("update {0} set cursor = $1 where cursor = $2 and "
+                                         "layout = 1 and cast({1} as text) = $3 returning {1}",
+                                         place, database.dialect().row_version),
                             {reached.text(), stored.text(), place_version}));
   if (moved.empty()) {
     VARVE_ASSIGN(const auto layouts, database.run("select layout from " + place));
@@ -160,20 +159,20 @@ Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
   DatabaseCounters& counters = run.counters;
   const DatabaseWriter::Outcome outcome = writer.committed();
   if (outcome.waiting != 0) {
-    run.observer.say(fmt::format(
+    run.observer.say(base::format(
         "a foreign key rejected {} record(s) for now, so they wait in {} for their parent; the "
         "last was {}",
         outcome.waiting, run.layout.own(k_waiting_table), writer.last_waiting));
   }
   if (outcome.rejected != 0) {
     run.observer.warn(
-        fmt::format("the database rejected {} change(s), which {} lists; the last was {}",
-                    outcome.rejected, run.layout.own("varve_rejected"), writer.last_rejection));
+        base::format("the database rejected {} change(s), which {} lists; the last was {}",
+                     outcome.rejected, run.layout.own("varve_rejected"), writer.last_rejection));
   }
   if (!writer.authors.refusal.empty()) {
-    run.observer.warn(fmt::format("the database rejected a change of {}: {}",
-                                  run.layout.own("authors"),
-                                  std::exchange(writer.authors.refusal, {})));
+    run.observer.warn(base::format("the database rejected a change of {}: {}",
+                                   run.layout.own("authors"),
+                                   std::exchange(writer.authors.refusal, {})));
   }
   const auto replaced = static_cast<std::int64_t>(database.take_replaced());
   if (counters.replaced.fetch_add(replaced) == 0 && replaced != 0) {

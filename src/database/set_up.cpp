@@ -7,13 +7,12 @@
 // 4. In one transaction, create and load the new tables, reconcile, and store the cursor.
 // 5. In short transactions, fill the new columns and apply the new rules (recheck.hpp).
 // 6. Add the indexes for pages of existing rows, or leave them to the feed (index_builder.hpp).
-#include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <set>
 #include <utility>
 
+#include "base/format.hpp"
 #include "database/app_set_up.hpp"
 #include "database/gaps/descriptions.hpp"
 #include "database/load.hpp"
@@ -182,8 +181,8 @@ class DatabaseSetUp final : private FindingSink {
     }
     VARVE_TRY(database_.run("delete from " + place_table_));
     VARVE_ASSIGN(const auto version,
-                 database_.run(fmt::format("insert into {} values ($1, $2, 1) returning {}",
-                                           place_table_, database_.dialect().row_version),
+                 database_.run(base::format("insert into {} values ($1, $2, 1) returning {}",
+                                            place_table_, database_.dialect().row_version),
                                {reached_.text(), filters()}));
     session_.place_version = version.empty() ? "" : version.front();
     VARVE_TRY(recall_last_events(session_, reached_));
@@ -195,7 +194,7 @@ class DatabaseSetUp final : private FindingSink {
     report_invalid_rows(run_, invalid);
     report_app_tables(run_);
     if (run_.must_reconcile && session_.writer.deleted != 0) {
-      run_.observer.warn(fmt::format("--reconcile deleted {} row(s)", session_.writer.deleted));
+      run_.observer.warn(base::format("--reconcile deleted {} row(s)", session_.writer.deleted));
     }
     run_.must_reconcile = false;
     return {};
@@ -240,8 +239,9 @@ class DatabaseSetUp final : private FindingSink {
         continue;
       }
       run_.counters.loading = 1;
-      run_.observer.say(fmt::format("indexing {} by {}; other clients cannot write until that ends",
-                                    table, fmt::join(columns, " and ")));
+      run_.observer.say(
+          base::format("indexing {} by {}; other clients cannot write until that ends", table,
+                       base::join(columns, " and ")));
       VARVE_TRY(session_.begin(reached_, reached_));
       VARVE_TRY(add_page_indexes(session_, at, plans_[at]));
       VARVE_TRY(session_.commit(reached_));
@@ -277,12 +277,12 @@ class DatabaseSetUp final : private FindingSink {
   std::string filters() const {
     std::set<std::string> terms;
     for (const FilterTerm& term : options_.source.scan.predicate.terms) {
-      terms.insert(fmt::format("--{} {}", term.name, term.value));
+      terms.insert(base::format("--{} {}", term.name, term.value));
     }
     for (const std::string& text : options_.containing) {
       terms.insert("--containing " + text);
     }
-    return fmt::to_string(fmt::join(terms, " "));
+    return base::join(terms, " ");
   }
 
   Result<void> read_place() {
@@ -295,7 +295,7 @@ class DatabaseSetUp final : private FindingSink {
     if (cursors.empty()) {
       VARVE_ASSIGN(const auto schemas, layout_.other_schemas(database_));
       if (!schemas.empty()) {
-        run_.observer.warn(fmt::format(
+        run_.observer.warn(base::format(
             "creating new tables, although the schema {} has such tables; to continue those, put "
             "it first in search_path",
             schemas.front()));
@@ -311,9 +311,9 @@ class DatabaseSetUp final : private FindingSink {
     load_.has_other_filters = earlier.front() != filters();
     if (load_.has_other_filters && !run_.must_reconcile) {
       return exports::usage_error(
-          fmt::format("the tables were filled with other filters ({:.200}); repeat "
-                      "those, or run this command once with --reconcile",
-                      earlier.front().empty() ? "none" : earlier.front()));
+          base::format("the tables were filled with other filters ({:.200}); repeat "
+                       "those, or run this command once with --reconcile",
+                       earlier.front().empty() ? "none" : earlier.front()));
     }
     reached_ = *place_;
     return {};

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What a keeper asks of the database while an exporter writes to it.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -8,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 #include "database/export_database.hpp"
@@ -55,15 +55,15 @@ Result<void> visit_account_uris(Database& database, const std::string& table, co
                                 const UriPageVisitor& visit, std::size_t page_size) {
   std::string scratch;
   const std::string did(stored_key(cut.did, scratch));
-  const std::string select =
-      fmt::format("select uri from {} where did = $1 and witnessed_at < {}", base::in_quotes(table),
-                  fmt::format(fmt::runtime(database.dialect().time_of), cut.time_us));
+  const std::string select = base::format(
+      "select uri from {} where did = $1 and witnessed_at < {}", base::in_quotes(table),
+      base::format_runtime(database.dialect().time_of, cut.time_us));
   // Most accounts fit into a page. An order could make the planner walk all keys for each of them.
-  VARVE_ASSIGN(auto page, database.run(fmt::format("{} limit {}", select, page_size), {did}));
+  VARVE_ASSIGN(auto page, database.run(base::format("{} limit {}", select, page_size), {did}));
   if (page.size() < page_size) {
     return visit(page);
   }
-  const std::string next = fmt::format("{} and uri > $2 order by uri limit {}", select, page_size);
+  const std::string next = base::format("{} and uri > $2 order by uri limit {}", select, page_size);
   for (std::string after;; after = page.back()) {
     base::interruption_point();
     VARVE_ASSIGN(page, database.run(next, {did, after}));
@@ -87,9 +87,9 @@ Result<Database::Rows> optimistic_rows(Database& database, const std::string& pr
     return {};
   }
   return database.query_keys(
-      fmt::format("select did, uri from {} t where did {} and t.{} is null limit {}",
-                  base::in_quotes(table), database.dialect().is_key, base::in_quotes(cid->name),
-                  k_max_optimistic_rows),
+      base::format("select did, uri from {} t where did {} and t.{} is null limit {}",
+                   base::in_quotes(table), database.dialect().is_key, base::in_quotes(cid->name),
+                   k_max_optimistic_rows),
       dids);
 }
 
@@ -113,8 +113,8 @@ Result<std::map<std::string, StoredAccountState>> account_states(
     }
     VARVE_ASSIGN(
         const auto rows,
-        database->query_keys(fmt::format("select did, {} from {} where {} and did {}", value,
-                                         base::in_quotes(table), condition, dialect.is_key),
+        database->query_keys(base::format("select did, {} from {} where {} and did {}", value,
+                                          base::in_quotes(table), condition, dialect.is_key),
                              dids));
     for (const Database::Texts& row : rows) {
       states[row[0]].*member = row[1];
@@ -128,8 +128,8 @@ Result<std::map<std::string, StoredAccountState>> account_states(
   for (const auto& [table, collection] : tables) {
     base::interruption_point();
     VARVE_ASSIGN(const auto authors,
-                 database->for_keys(fmt::format("select distinct did from {} where did {}",
-                                                base::in_quotes(table), dialect.is_key),
+                 database->for_keys(base::format("select distinct did from {} where did {}",
+                                                 base::in_quotes(table), dialect.is_key),
                                     dids));
     for (const std::string& did : authors) {
       states[did].collections.push_back(collection);
@@ -167,8 +167,8 @@ Result<std::vector<std::string>> stored_accounts(io::FileSystem& files,
     }
     std::string select = "select distinct did from " + base::in_quotes(table);
     if (has_waiting) {
-      select += fmt::format(" union select did from {} where table_name = {}",
-                            base::in_quotes(waiting), base::in_quotes(table, '\''));
+      select += base::format(" union select did from {} where table_name = {}",
+                             base::in_quotes(waiting), base::in_quotes(table, '\''));
     }
     VARVE_ASSIGN(const auto found, database->run(select));
     dids.insert(found.begin(), found.end());

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/validity_changes.hpp"
 
-#include <fmt/format.h>
-
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/whole_number.hpp"
 
@@ -17,9 +16,9 @@ namespace {
 
 std::string change_of_view(std::int64_t hidden, std::int64_t shown) {
   if (hidden != 0) {
-    return fmt::format("hides {} more row(s), and shows {} again", hidden, shown);
+    return base::format("hides {} more row(s), and shows {} again", hidden, shown);
   }
-  return shown != 0 ? fmt::format("shows {} row(s) again", shown) : "shows the same rows";
+  return shown != 0 ? base::format("shows {} row(s) again", shown) : "shows the same rows";
 }
 
 // Fills the temporary table varve_outdated with the rows that the archive changes after the cursor.
@@ -31,7 +30,7 @@ Result<void> list_outdated_rows(const DatabaseLoad& loaded, std::size_t at) {
   VARVE_TRY(database.run(
       "create temporary table varve_outdated (table_name text, uri text primary key, did text)"));
   const auto enter = [&](const char* column, const Database::Texts& keys) {
-    const std::string condition = fmt::format("{} {}", column, database.dialect().is_key);
+    const std::string condition = base::format("{} {}", column, database.dialect().is_key);
     return database.for_keys(
         DatabaseWriter::doubting("varve_outdated", run.layout.tables[at], condition), keys);
   };
@@ -71,7 +70,7 @@ Result<InvalidTally> tally_rows(Database& database, const DatabaseLayout::Table&
                                 std::string_view condition) {
   VARVE_ENSURE(table.validation.hides);
   const std::string name = base::in_quotes(table.name);
-  VARVE_ASSIGN(const auto groups, database.query(fmt::format(
+  VARVE_ASSIGN(const auto groups, database.query(base::format(
                                       "select {0}, count(*) from {1} where {0} is not "
                                       "null and {2} group by {0} order by count(*) desc",
                                       base::in_quotes(table.validation.column), name, condition)));
@@ -100,18 +99,18 @@ Result<CheckOutcome> describe_check(const DatabaseLoad& loaded, std::size_t tabl
     unchecked -= outdated;
     // Such a row still has the verdict of the earlier lexicon.
     const std::string is_current =
-        fmt::format("not exists (select 1 from varve_outdated where varve_outdated.uri = {}.uri)",
-                    base::in_quotes(target.name));
+        base::format("not exists (select 1 from varve_outdated where varve_outdated.uri = {}.uri)",
+                     base::in_quotes(target.name));
     VARVE_ASSIGN(outcome.invalid, tally_rows(database, target, is_current));
     VARVE_TRY(database.run("drop table varve_outdated"));
   } else {
     VARVE_ASSIGN(outcome.invalid, count_invalid_rows(database, target));
   }
   outcome.message =
-      fmt::format("checked the rows of {} that the archive still has against the lexicon: {} {}",
-                  target.name, target.view, change_of_view(check.hidden, check.shown));
+      base::format("checked the rows of {} that the archive still has against the lexicon: {} {}",
+                   target.name, target.view, change_of_view(check.hidden, check.shown));
   if (unchecked > 0) {
-    outcome.message += fmt::format(
+    outcome.message += base::format(
         "; {} row(s) could not be checked, and stay as they were, even with --also-valid, until "
         "their records arrive again",
         unchecked);

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "detect/other_store.hpp"
 
-#include <fmt/format.h>
-
 #include <string_view>
 #include <utility>
 
 #include "arena/detect.hpp"
+#include "base/format.hpp"
 #include "jss/detect.hpp"
 #include "kladde/detect.hpp"
 #include "tay/detect.hpp"
@@ -38,7 +37,7 @@ void name_other_store(io::FileSystem& files, const std::string& path, Product wa
   }
   for (const StoreKind& kind : k_store_kinds) {
     if (kind.detect(files, path) == Confidence::by_content) {
-      error.message = fmt::format(
+      error.message = base::format(
           "this is a store of the product `{}`, in the format {}; choose another path ({})",
           kind.product, kind.format, error.path == path ? error.message : error.text());
       error.path = path;

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "encoders/report_json.hpp"
 
-#include <fmt/format.h>
-
 #include <optional>
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "base/text_coding.hpp"
 #include "store/explain_marks.hpp"
 
@@ -66,7 +65,7 @@ Finding truncation_finding(const FindingList& findings) {
   Finding finding;
   finding.severity = Severity::note;
   finding.code = "findings_truncated";
-  finding.message = fmt::format(
+  finding.message = base::format(
       "{} of {} findings are listed ({} errors, {} warnings, {} notes); raise --max-findings to "
       "list more",
       findings.findings().size(), findings.total(), findings.errors(), findings.warnings(),

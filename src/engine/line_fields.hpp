@@ -10,7 +10,7 @@
 #include <string_view>
 #include <utility>
 
-#include <fmt/ranges.h>
+#include "base/format.hpp"
 #include "base/time_text.hpp"
 #include "base/whole_number.hpp"
 #include "varve/result.hpp"
@@ -29,7 +29,7 @@ inline std::string quoted_key(std::string_view key) {
 // The end of a refusal: "; accepted keys: a, b".
 template <class Names>
 std::string accepted(std::string_view what, const Names& names) {
-  return fmt::format("; accepted {}: {}", what, fmt::join(names, ", "));
+  return base::format("; accepted {}: {}", what, base::join(names, ", "));
 }
 
 // An integer that fits, given as a number (7 or 7.0) or as a string (`--int64 string`).

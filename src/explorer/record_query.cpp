@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What a request asks of the records, checked.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <string_view>
 #include <utility>
 
 #include "base/article.hpp"
+#include "base/format.hpp"
 #include "base/time_text.hpp"
 #include "base/words.hpp"
 #include "explorer/record_pages.hpp"
@@ -34,9 +34,9 @@ Result<void> take_term(const Format& format, const std::string& name, const std:
                        RecordQuery& query) {
   const FilterSpec* filter = find_filter(format, query.face, name);
   if (filter == nullptr) {
-    return bad_parameter(name, fmt::format("the {} of {} store has no filter with that name",
-                                           query.face == Face::log ? "log" : "state",
-                                           base::with_article(format.name())));
+    return bad_parameter(name, base::format("the {} of {} store has no filter with that name",
+                                            query.face == Face::log ? "log" : "state",
+                                            base::with_article(format.name())));
   }
   if (value.empty() || value.size() > k_longest_value ||
       (!filter->choices.empty() && !base::lists_word(filter->choices, value))) {
@@ -91,7 +91,7 @@ Result<void> take_places(const Format& format, const HttpRequest& request, Recor
   query.start = start.value_or(0);
   VARVE_ASSIGN(const auto limit, unsigned_parameter(request, "limit"));
   if (limit.value_or(1) == 0 || limit.value_or(1) > k_most_rows) {
-    return bad_parameter("limit", fmt::format("must be from 1 to {}", k_most_rows));
+    return bad_parameter("limit", base::format("must be from 1 to {}", k_most_rows));
   }
   query.limit = static_cast<std::size_t>(limit.value_or(query.limit));
   VARVE_ASSIGN(const auto soon, unsigned_parameter(request, "soon"));
@@ -116,17 +116,17 @@ Result<void> take_places(const Format& format, const HttpRequest& request, Recor
 }  // namespace
 
 std::string RecordQuery::list_key() const {
-  std::string key = fmt::format("{} {} {} {}", face == Face::log ? "log" : "state", newest_first,
-                                partial, numbers);
+  std::string key = base::format("{} {} {} {}", face == Face::log ? "log" : "state", newest_first,
+                                 partial, numbers);
   const auto add = [&](const auto& value) {
-    key += value ? fmt::format(" {}", *value) : std::string(" -");
+    key += value ? base::format(" {}", *value) : std::string(" -");
   };
   add(predicate.seq_first);
   add(predicate.seq_last);
   add(predicate.since_us);
   add(predicate.until_us);
   for (const FilterTerm& term : predicate.terms) {
-    key += fmt::format("\n{}:{}{}", term.value.size(), term.name, term.value);
+    key += base::format("\n{}:{}{}", term.value.size(), term.name, term.value);
   }
   return key;
 }

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "exports/clickhouse_history.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <sstream>
 
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "engine/function_sink.hpp"
 #include "exports/export_resume.hpp"
 
@@ -22,7 +21,7 @@ Result<LoadHistory> LoadHistory::read(const ExportJob& job, const ScanRequest& r
   filters.predicate.terms = request.predicate.terms;
   const std::string identity =
       export_identity(job.format.name(), filters, {job.options.key ? job.source : std::string()});
-  history.load_ = fmt::format("{:016x}", base::xxh3_64(base::as_bytes(identity)));
+  history.load_ = base::format("{:016x}", base::xxh3_64(base::as_bytes(identity)));
   VARVE_ASSIGN(history.extent_, model::read_extent(job.view));
   if (create) {
     VARVE_TRY(history.create_history());
@@ -48,9 +47,9 @@ Result<void> LoadHistory::read_last() {
   }
   VARVE_ASSIGN(
       const std::string reply,
-      post_(fmt::format("SELECT `entry`, `cursor`, `numbering` FROM {} WHERE `load` = '{}' "
-                        "ORDER BY `entry` DESC LIMIT 1 FORMAT TabSeparated",
-                        history_, load_),
+      post_(base::format("SELECT `entry`, `cursor`, `numbering` FROM {} WHERE `load` = '{}' "
+                         "ORDER BY `entry` DESC LIMIT 1 FORMAT TabSeparated",
+                         history_, load_),
             ""));
   std::string cursor;
   std::istringstream(reply) >> entry_ >> cursor >> numbering_;
@@ -65,7 +64,7 @@ Result<void> LoadHistory::read_last() {
 }
 
 std::string LoadHistory::numbering() const {
-  return fmt::format("{:x}-{:x}", extent_.epoch, job_.format.has_seq() ? 0 : extent_.first);
+  return base::format("{:x}-{:x}", extent_.epoch, job_.format.has_seq() ? 0 : extent_.first);
 }
 
 Result<void> LoadHistory::refuse_overwrite(const std::string& why) {
@@ -88,8 +87,8 @@ Result<void> LoadHistory::check_without_cursor() {
     return {};
   }
   VARVE_ASSIGN(const std::string reply,
-               post_(fmt::format("SELECT count(), {} FROM {} FORMAT TabSeparated",
-                                 may_lack ? "max(`seq`)" : "0", table_),
+               post_(base::format("SELECT count(), {} FROM {} FORMAT TabSeparated",
+                                  may_lack ? "max(`seq`)" : "0", table_),
                      ""));
   std::uint64_t rows = 0;
   std::uint64_t last = 0;
@@ -107,7 +106,7 @@ Result<void> LoadHistory::check_without_cursor() {
     return {};
   }
   if (!request_.predicate.terms.empty()) {
-    job_.observer.warn(fmt::format(
+    job_.observer.warn(base::format(
         "the table ends at seq {} and the log starts at {}; pass --create once, so that later "
         "loads can determine whether they lack rows",
         last, extent_.first));
@@ -198,8 +197,8 @@ Result<void> LoadHistory::insert(const std::string& gap) {
   std::string text = gap;
   std::ranges::replace_if(text, [](char c) { return c == '\\' || c == '\t' || c == '\n'; }, ' ');
   VARVE_TRY(post_("INSERT INTO " + history_ + " FORMAT TabSeparated",
-                  fmt::format("{}\t{}\t{}\t{}\t{}\n", load_, ++entry_,
-                              cursor_ ? cursor_->text() : "none", numbering_, text)));
+                  base::format("{}\t{}\t{}\t{}\t{}\n", load_, ++entry_,
+                               cursor_ ? cursor_->text() : "none", numbering_, text)));
   return {};
 }
 

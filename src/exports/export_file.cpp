@@ -4,11 +4,10 @@
 // that is impossible, and it continues at the cursor in its mark.
 #include "exports/export_file.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <sstream>
 
+#include "base/format.hpp"
 #include "engine/verdict_sink.hpp"
 #include "exports/export_resume.hpp"
 #include "exports/staged_output.hpp"
@@ -29,7 +28,7 @@ std::vector<std::string> form_of(const ExportOptions& options) {
   for (const auto& value : {options.columns, options.payload, options.int64}) {
     form.push_back(value ? "=" + *value : "");
   }
-  form.push_back(options.row_group ? fmt::format("={}", *options.row_group) : "");
+  form.push_back(options.row_group ? base::format("={}", *options.row_group) : "");
   if (options.spreadsheet) {
     form.emplace_back("spreadsheet");
   }
@@ -68,9 +67,9 @@ struct MarkedPlace {
   std::vector<model::Gap> gaps = {};
 
   std::string text() const {
-    std::string out = fmt::format("{} {} {}", first, static_cast<int>(verdict), cursor.text());
+    std::string out = base::format("{} {} {}", first, static_cast<int>(verdict), cursor.text());
     for (const model::Gap& gap : gaps) {
-      out += fmt::format(" {} {}", gap.first.value_or(0), gap.last.value_or(UINT64_MAX));
+      out += base::format(" {} {}", gap.first.value_or(0), gap.last.value_or(UINT64_MAX));
     }
     return out;
   }

@@ -2,8 +2,6 @@
 // The export target `parquet`, written by the DuckDB that this machine has.
 #include "exports/export_parquet.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cstdlib>
 #include <deque>
@@ -12,6 +10,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 #include "encoders/parquet/duckdb_api.hpp"
 #include "encoders/parquet/parquet.hpp"
@@ -85,7 +84,8 @@ class ParquetExport final : public StagedExporter {
     VARVE_TRY(writer_->finish());
     auto metadata = provenance(job_);
     metadata["varve.rows"] = std::to_string(summary.rows);
-    metadata["varve.seq"] = seqs_.empty() ? "" : fmt::format("{}..{}", seqs_.lowest, seqs_.highest);
+    metadata["varve.seq"] =
+        seqs_.empty() ? "" : base::format("{}..{}", seqs_.lowest, seqs_.highest);
     metadata["varve.verdict"] = to_text(summary.verdict);
     const auto more = file_->finish(metadata);
     return more ? Result<void>() : std::unexpected(more.error());
@@ -106,7 +106,7 @@ class ParquetExport final : public StagedExporter {
       }
       written_.digest = coming_.front().digest;
       written_.state =
-          fmt::format("{} {} {:d} {}", seqs_.lowest, seqs_.highest, seqs_.ascends, file_->state());
+          base::format("{} {} {:d} {}", seqs_.lowest, seqs_.highest, seqs_.ascends, file_->state());
     }
     return more;
   }

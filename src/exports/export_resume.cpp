@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "exports/export_resume.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <span>
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "base/words.hpp"
 #include "engine/batch_slice.hpp"
 #include "engine/function_sink.hpp"
@@ -78,7 +77,7 @@ std::uint64_t RowsDigest::value_of_first(std::size_t columns) const {
   std::string all;
   for (std::size_t i = 0; i < columns; ++i) {
     const OfColumn& column = columns_[i];
-    all += fmt::format("{:x} {:x} ", column.values.digest(), column.lengths.digest());
+    all += base::format("{:x} {:x} ", column.values.digest(), column.lengths.digest());
   }
   return base::xxh3_64(base::as_bytes(all));
 }
@@ -87,14 +86,14 @@ std::uint64_t RowsDigest::value() const { return value_of_first(columns_.size())
 
 bool RowsDigest::matches(std::string_view stored) const {
   for (std::size_t columns = filled_end_; columns <= columns_.size(); ++columns) {
-    if (stored.starts_with(fmt::format("{:016x}", value_of_first(columns)))) {
+    if (stored.starts_with(base::format("{:016x}", value_of_first(columns)))) {
       return true;
     }
   }
   return false;
 }
 
-std::string RowsDigest::text() const { return fmt::format("{:016x}", value()); }
+std::string RowsDigest::text() const { return base::format("{:016x}", value()); }
 
 bool is_lexicons_table(const Schema& schema, const ScanRequest& request) {
   // Of an archive's own tables, only those of its stored lexicons have this column.
@@ -111,7 +110,7 @@ void add_lexicon_form(const Schema& schema, const ScanRequest& request,
         continue;
       }
       form.push_back(
-          fmt::format("{}:{}:{}", field.name, static_cast<int>(field.type), field.text_list));
+          base::format("{}:{}:{}", field.name, static_cast<int>(field.type), field.text_list));
     }
   }
 }

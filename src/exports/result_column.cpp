@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "exports/result_column.hpp"
 
-#include <fmt/format.h>
 #include <simdjson.h>
 
 #include <bit>
 
+#include "base/format.hpp"
 #include "base/json/json_parsed.hpp"
 #include "base/time_text.hpp"
 #include "base/whole_number.hpp"
@@ -130,7 +130,7 @@ std::string_view result_text(const SqlValue& value, std::string& scratch) {
     return scratch = std::to_string(*integer);
   }
   if (const auto* const real = std::get_if<double>(&value)) {
-    return scratch = fmt::to_string(*real);
+    return scratch = base::decimal(*real);
   }
   const auto* const blob = std::get_if<query::SqlBlob>(&value);
   const auto* const text = std::get_if<std::string_view>(&value);

@@ -2,12 +2,11 @@
 // A value is kept as a letter for its type, followed by its bytes.
 #include "exports/result_table.hpp"
 
-#include <fmt/format.h>
-
 #include <array>
 #include <bit>
 #include <cerrno>
 
+#include "base/format.hpp"
 #include "encoders/arrow/arrow_layout.hpp"
 #include "encoders/arrow/owned_array.hpp"
 #include "encoders/column_traits.hpp"
@@ -153,7 +152,7 @@ Result<void> ResultTable::warn_of_odd_value(std::size_t column, query::ResultTyp
   const auto* const rarest = std::ranges::min_element(
       counts, {}, [](std::uint64_t count) { return count == 0 ? UINT64_MAX : count; });
   if (values != 0 && (!is_unknown || *rarest != values)) {
-    warnings.push_back(fmt::format(
+    warnings.push_back(base::format(
         "the column {} has the type {}, because its values do not all fit one other type, such as "
         "'{}'; cast the column, or leave such rows out",
         schema_.fields[column].name, traits_of(types_[column].kind).duckdb,

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "exports/staged_output.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -10,6 +8,7 @@
 
 #include "base/assert.hpp"
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
 #include "io/disk_reserve.hpp"
@@ -143,8 +142,8 @@ Result<void> StagedOutput::keep(const ExportMark& mark, const std::string& ident
   VARVE_TRY(flush());
   VARVE_TRY(file_.file().sync());
   const std::string text =
-      fmt::format("{}\n{}\n{}\n{}\n{}\n{}\n", k_mark_magic, mark.rows, writer_.end(), mark.digest,
-                  identity, base::to_base64(base::as_bytes(mark.state)));
+      base::format("{}\n{}\n{}\n{}\n{}\n{}\n", k_mark_magic, mark.rows, writer_.end(), mark.digest,
+                   identity, base::to_base64(base::as_bytes(mark.state)));
   return io::publish_bytes(*directory_, mark_name(), base::as_bytes(text), io::Replace::yes,
                            environment_);
 }

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "feed/doubted_accounts.hpp"
 
-#include <fmt/format.h>
-
 #include <utility>
 
+#include "base/format.hpp"
 #include "jss/payload/identifiers.hpp"
 
 namespace varve::feed {
@@ -26,7 +25,7 @@ void DoubtedAccounts::add(const std::string& did) {
       waiting_.insert(did);
     }
   } else if (reported_.size() < k_max_reported_doubts && reported_.insert(did).second) {
-    options_.notify(fmt::format(
+    options_.notify(base::format(
         "warning: {} has written, but its last status is deactivated, so its rows stay hidden; "
         "with --history, the feed asks such an account's server",
         did));

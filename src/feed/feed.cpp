@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "feed/feed.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <optional>
 #include <set>
 #include <tuple>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/interrupt.hpp"
 #include "feed/app_defaults.hpp"
 #include "feed/damaged_bytes.hpp"
@@ -132,10 +131,10 @@ class Supervisor {
 
   Error returning_damage(const Error& last) const {
     return fail(ErrorCode::damaged, "damage-returns",
-                fmt::format("the archive is damaged again after {} repairs within a day ({}: {}); "
-                            "check the disk, and whether another program changes these files, and "
-                            "then start the command again",
-                            k_max_recent_repairs, place_of(last), last.reason),
+                base::format("the archive is damaged again after {} repairs within a day ({}: {}); "
+                             "check the disk, and whether another program changes these files, and "
+                             "then start the command again",
+                             k_max_recent_repairs, place_of(last), last.reason),
                 options_.archive)
         .error();
   }
@@ -152,10 +151,10 @@ class Supervisor {
     }
     const bool replaces = remedy == Remedy::replace_archive;
     // The error's own advice is for a person who has no such supervisor.
-    notify(replaces ? fmt::format("warning: {}: the archive is lost; beginning a new one",
-                                  options_.archive)
-                    : fmt::format("warning: {}: found damage ({}); repairing the archive",
-                                  place_of(error), error.reason));
+    notify(replaces ? base::format("warning: {}: the archive is lost; beginning a new one",
+                                   options_.archive)
+                    : base::format("warning: {}: found damage ({}); repairing the archive",
+                                   place_of(error), error.reason));
     counters_.repairing = 1;
     Result<void> done = replaces ? replace_archive() : repair_archive();
     counters_.repairing = 0;
@@ -198,13 +197,13 @@ class Supervisor {
             "the repair needs a decision; run `" + model::repair_command(options_.archive) + '`',
             options_.archive);
       }
-      options_.record.notify(fmt::format(
+      options_.record.notify(base::format(
           "{}: {}", options_.archive,
           report.original.empty()
               ? "the archive is intact now"
-              : fmt::format("repaired the archive, and will fetch what it has lost; the damaged "
-                            "bytes stay in its folder {}",
-                            k_damaged_folder)));
+              : base::format("repaired the archive, and will fetch what it has lost; the damaged "
+                             "bytes stay in its folder {}",
+                             k_damaged_folder)));
     } catch (const base::Interrupted&) {
       return {};
     }

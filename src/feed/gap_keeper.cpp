@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "feed/gap_keeper.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <map>
 #include <ranges>
 #include <tuple>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/interrupt.hpp"
 #include "base/reasons.hpp"
 #include "jss/format.hpp"
@@ -90,7 +89,7 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
   }
   std::vector<OpenGap> open;
   // A later table would lack the rows of the first segments.
-  const std::string start_key = fmt::format("start {}", extent.first_segment.value_or(0));
+  const std::string start_key = base::format("start {}", extent.first_segment.value_or(0));
   if (!fetched.contains(start_key)) {
     VARVE_ASSIGN(const auto lines, jss::read_gaps(home_.directory()));
     VARVE_ASSIGN(const bool is_lost, jss::has_lost_start(home_.directory(), extent, lines));
@@ -306,7 +305,7 @@ void GapKeeper::lacks_history(const database::Collections& collections) {
     }
     open.insert(name);
     if (!known.contains(name)) {
-      notify_(fmt::format(
+      notify_(base::format(
           "warning: {} has more accounts than --max-accounts allows, so its table has no history, "
           "which counts as a gap; raise that limit, or to give up, run the command once with "
           "--accept-gaps --catch-up",

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "feed/settings.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
+#include "base/format.hpp"
 
 namespace varve::feed {
 
@@ -90,14 +89,14 @@ void combine_collections(ArchiveOrigin origin, const AskedSettings& asked, Combi
   const serve::NameSet unused = settings.collections.without(asked.collections);
   const serve::NameSet added = asked.collections.without(settings.collections);
   if (!unused.empty()) {
-    out.messages.push_back(fmt::format(
+    out.messages.push_back(base::format(
         "the archive still records {}; pass --narrow to record only what this command names",
-        unused.is_all ? "all collections" : fmt::to_string(fmt::join(unused.names, ", "))));
+        unused.is_all ? "all collections" : base::join(unused.names, ", ")));
   }
   if (!added.empty() && !asked.fetches_history) {
-    out.messages.push_back(fmt::format(
+    out.messages.push_back(base::format(
         "warning: the archive records {} only from now on; --history fetches the earlier records",
-        fmt::join(added.names, ", ")));
+        base::join(added.names, ", ")));
   }
   settings.collections.add(asked.collections);
 }

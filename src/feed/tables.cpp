@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "feed/tables.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <functional>
 #include <iterator>
 #include <set>
 #include <string>
 
+#include "base/format.hpp"
 #include "database/schema/app_tables.hpp"
 #include "database/schema/layout.hpp"
 #include "jss/format.hpp"
@@ -46,8 +44,8 @@ void warn_of_missing_definitions(const jss::TableCatalog& catalog, const serve::
     const jss::Rules& rules = *catalog.find(type)->rules;
     for (const std::string& name : rules.closure(type)) {
       if (rules.find(name) == nullptr && missing.insert(name).second) {
-        notify(fmt::format("warning: no lexicon defines {}, so {} not checked", name,
-                           name == type ? "its records are" : "that part of " + type + " is"));
+        notify(base::format("warning: no lexicon defines {}, so {} not checked", name,
+                            name == type ? "its records are" : "that part of " + type + " is"));
       }
     }
   }
@@ -97,8 +95,8 @@ void warn_of_changed_names(const FeedOptions& options, const jss::TableSpec& tab
   if (stored != table.name &&
       model::is_fixed_name(table.name, options.database.source.open.options)) {
     options.record.notify(
-        fmt::format("warning: a database cannot use the name {}, so that table is {}{}", table.name,
-                    options.database.prefix, stored));
+        base::format("warning: a database cannot use the name {}, so that table is {}{}",
+                     table.name, options.database.prefix, stored));
   }
 }
 
@@ -111,8 +109,8 @@ const database::KeptTable* table_of(KeptTables tables, const std::string& type) 
 }
 
 std::string table_content(const FeedOptions& options, const database::KeptTable& table) {
-  return fmt::format("the table {}{} has the records of {}", options.database.prefix, table.name,
-                     table.collection);
+  return base::format("the table {}{} has the records of {}", options.database.prefix, table.name,
+                      table.collection);
 }
 
 // Empty if neither type has a table. The advice must neither rename a table, nor add or omit one.
@@ -123,16 +121,16 @@ std::string clash_warning(const FeedOptions& options, const jss::NameClash& clas
   for (const std::string& type : {clash.former.type, clash.latter.type}) {
     if (const database::KeptTable* const table = table_of(tables, type)) {
       facts.push_back(table_content(options, *table));
-      option = fmt::format("--table {}={}", table->name, type);
+      option = base::format("--table {}={}", table->name, type);
     }
   }
   if (facts.empty()) {
     return {};
   }
-  return fmt::format(
+  return base::format(
       "{} and {} have the same short name; {}; to keep it that way and to end this warning, pass "
       "{}{}",
-      clash.former.type, clash.latter.type, fmt::join(facts, ", and "),
+      clash.former.type, clash.latter.type, base::join(facts, ", and "),
       options.has_default_tables ? "--table '*' " : "", option);
 }
 
@@ -147,11 +145,11 @@ std::string unmet_name_warning(const FeedOptions& options, const std::string& pa
     return {};
   }
   const database::KeptTable* const own = table_of(tables, type);
-  return fmt::format("--table {} has not taken effect: {}{}", pair,
-                     holder != tables.end() ? table_content(options, *holder) + ", and " : "",
-                     own != nullptr
-                         ? table_content(options, *own) + "; Varve renames no table by itself"
-                         : type + " has no table; choose another name");
+  return base::format("--table {} has not taken effect: {}{}", pair,
+                      holder != tables.end() ? table_content(options, *holder) + ", and " : "",
+                      own != nullptr
+                          ? table_content(options, *own) + "; Varve renames no table by itself"
+                          : type + " has no table; choose another name");
 }
 
 void offer_creation_time(const FeedOptions& options, const jss::TableSpec& table) {
@@ -163,7 +161,7 @@ void offer_creation_time(const FeedOptions& options, const jss::TableSpec& table
     return chosen == column->name || chosen.ends_with('.' + column->name);
   };
   if (std::ranges::none_of(options.database.choice.columns, names_it)) {
-    options.record.notify(fmt::format(
+    options.record.notify(base::format(
         "the field createdAt of {0} is not a string, so created_at stays null; its values are in "
         "the column {1}, which you can add with --columns '*,{1}'",
         table.collection, column->name));

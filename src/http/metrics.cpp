@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "http/metrics.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <iterator>
+
+#include "base/format.hpp"
 
 namespace varve::serve {
 
@@ -12,7 +12,7 @@ namespace {
 
 void append_kind(std::string& out, std::string_view name, std::string_view help,
                  std::string_view kind) {
-  fmt::format_to(std::back_inserter(out), "# HELP {} {}\n# TYPE {} {}\n", name, help, name, kind);
+  out += base::format("# HELP {} {}\n# TYPE {} {}\n", name, help, name, kind);
 }
 
 }  // namespace
@@ -46,35 +46,33 @@ void Metrics::record(const HttpObservation& observation) {
 }
 
 void Metrics::append_requests(std::string& out) const {
-  const auto to = std::back_inserter(out);
   append_kind(out, "varve_http_requests_total", "Responses, by endpoint and status.", "counter");
   for (const auto& [route, endpoint] : endpoints_) {
     for (const auto& [status, count] : endpoint.answers) {
-      fmt::format_to(to, "varve_http_requests_total{{endpoint=\"{}\",status=\"{}\"}} {}\n", route,
-                     status, count);
+      out += base::format("varve_http_requests_total{{endpoint=\"{}\",status=\"{}\"}} {}\n", route,
+                          status, count);
     }
   }
   append_kind(out, "varve_http_sent_bytes_total", "Response bytes, by endpoint.", "counter");
   for (const auto& [route, endpoint] : endpoints_) {
-    fmt::format_to(to, "varve_http_sent_bytes_total{{endpoint=\"{}\"}} {}\n", route,
-                   endpoint.bytes);
+    out +=
+        base::format("varve_http_sent_bytes_total{{endpoint=\"{}\"}} {}\n", route, endpoint.bytes);
   }
 }
 
 void Metrics::append_latency(std::string& out) const {
   constexpr std::string_view k_name = "varve_http_handling_seconds";
-  const auto to = std::back_inserter(out);
   append_kind(out, k_name, "Time until a response was ready to send, by endpoint.", "histogram");
   for (const auto& [route, endpoint] : endpoints_) {
     std::uint64_t total = 0;
     for (std::size_t i = 0; i < endpoint.handled.size(); ++i) {
       total += endpoint.handled[i];
-      const std::string bound = i < k_bounds.size() ? fmt::format("{}", k_bounds[i]) : "+Inf";
-      fmt::format_to(to, "{}_bucket{{endpoint=\"{}\",le=\"{}\"}} {}\n", k_name, route, bound,
-                     total);
+      const std::string bound = i < k_bounds.size() ? base::decimal(k_bounds[i]) : "+Inf";
+      out +=
+          base::format("{}_bucket{{endpoint=\"{}\",le=\"{}\"}} {}\n", k_name, route, bound, total);
     }
-    fmt::format_to(to, "{0}_sum{{endpoint=\"{1}\"}} {2}\n{0}_count{{endpoint=\"{1}\"}} {3}\n",
-                   k_name, route, endpoint.seconds, total);
+    out += base::format("{0}_sum{{endpoint=\"{1}\"}} {2}\n{0}_count{{endpoint=\"{1}\"}} {3}\n",
+                        k_name, route, endpoint.seconds, total);
   }
 }
 
@@ -85,7 +83,7 @@ std::string Metrics::text() const {
   append_latency(out);
   for (const Gauge& gauge : gauges_) {
     append_kind(out, gauge.name, gauge.help, gauge.counter ? "counter" : "gauge");
-    fmt::format_to(std::back_inserter(out), "{} {}\n", gauge.name, gauge.read());
+    out += base::format("{} {}\n", gauge.name, gauge.read());
   }
   for (const auto& append : lines_) {
     append(out);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "io/disk_reserve.hpp"
 
-#include <fmt/format.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -9,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/format.hpp"
 #include "io/system_file.hpp"
 #include "io/take_after.hpp"
 
@@ -102,8 +102,8 @@ Error explain_full_disk(Error error, const Directory& home, std::uint64_t needed
   // More free space than is needed means a quota, a lack of inodes, or a low estimate.
   const std::uint64_t free = free_bytes(home).value_or(0);
   error.expected = Number::decimal(free < needed_bytes ? needed_bytes - free : needed_bytes);
-  error.message += fmt::format("; free at least {} bytes on this file system and try again",
-                               error.expected.value);
+  error.message += base::format("; free at least {} bytes on this file system and try again",
+                                error.expected.value);
   return error;
 }
 

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "mirror/mirror_directory.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -10,6 +8,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "io/join.hpp"
@@ -78,8 +77,8 @@ Result<void> MirrorDirectory::lock(io::FileSystem& files) {
 }
 
 std::string MirrorDirectory::work_path(const std::string& name) const {
-  return fmt::format("{}{}{}/{}", path_, path_.ends_with('/') ? "" : "/", k_mirror_work_directory,
-                     name);
+  return base::format("{}{}{}/{}", path_, path_.ends_with('/') ? "" : "/", k_mirror_work_directory,
+                      name);
 }
 
 // "NAME CHECKSUM SIZE MODIFIED"
@@ -139,8 +138,8 @@ Result<void> MirrorDirectory::take_address(const std::string& before) {
 Result<void> MirrorDirectory::save() {
   std::string text = std::string(k_first_line) + url_ + "\n";
   for (const auto& [name, own] : own_) {
-    text += fmt::format("{} {} {} {}\n", name, jss::checksum_text(own.mark.checksum),
-                        own.mark.size_bytes, own.modified_ns);
+    text += base::format("{} {} {} {}\n", name, jss::checksum_text(own.mark.checksum),
+                         own.mark.size_bytes, own.modified_ns);
   }
   return io::publish_bytes(*work_, k_list_name, base::as_bytes(text), io::Replace::yes,
                            environment_);

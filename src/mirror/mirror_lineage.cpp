@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "mirror/mirror_lineage.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <iterator>
@@ -10,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "base/format.hpp"
 #include "jss/codec/footer.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "model/continuity.hpp"
@@ -69,8 +68,9 @@ void check_copy_end(std::span<const jss::Member> found, const std::vector<Remote
     // The server has removed the copy's last segment, but remembers where that ended.
     const std::uint64_t next_seq = found.back().head.header.max_seq + 1;
     shown.last = next_seq == oldest.kept_from_seq ? Witness::same : Witness::differs;
-    back.how.gap.cause = fmt::format("{} ended at seq {} on the server, and ends at {} in the copy",
-                                     found.back().label, oldest.kept_from_seq - 1, next_seq - 1);
+    back.how.gap.cause =
+        base::format("{} ended at seq {} on the server, and ends at {} in the copy",
+                     found.back().label, oldest.kept_from_seq - 1, next_seq - 1);
     back.next_segment = oldest.index;
     if (next_seq < oldest.kept_from_seq) {
       const model::Gap gap{
@@ -223,7 +223,7 @@ Result<void> check_same_archive(jss::Archive& copy, const std::vector<RemoteSegm
         is_left_unsealed
             ? "this segment is not sealed, but the server has sealed segments from its number on; "
               "the directory is a writer's archive or a copy of one; nothing was changed"
-            : fmt::format(
+            : base::format(
                   "this segment (seq {} to {}) belongs to a different archive than the one on the "
                   "server; nothing was changed; if the server was restored or rebuilt, keep this "
                   "copy and mirror into a new directory",

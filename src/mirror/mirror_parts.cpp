@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "mirror/mirror_parts.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <charconv>
@@ -10,6 +8,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "io/small_file.hpp"
 
 namespace varve::serve {
@@ -45,8 +44,8 @@ PartFile::PartFile(std::unique_ptr<io::File> data, std::unique_ptr<io::File> sta
 }
 
 std::string PartFile::head() const {
-  return fmt::format("varve-parts 1 {} {} {}\n", generation_.size_bytes, part_bytes_,
-                     generation_.etag);
+  return base::format("varve-parts 1 {} {} {}\n", generation_.size_bytes, part_bytes_,
+                      generation_.etag);
 }
 
 Result<std::unique_ptr<PartFile>> PartFile::resume(io::Directory& work, const std::string& segment,
@@ -138,7 +137,7 @@ Result<void> PartFile::append(std::size_t part, std::string_view bytes) {
 Result<void> PartFile::write(std::size_t part, std::string_view bytes) {
   VARVE_TRY(data_->write_at(base::as_bytes(bytes), part_offset(part) + received_[part]));
   received_[part] += bytes.size();
-  const std::string line = fmt::format("{:010}\n", received_[part]);
+  const std::string line = base::format("{:010}\n", received_[part]);
   return state_->write_at(base::as_bytes(line), head().size() + part * k_line_bytes);
 }
 

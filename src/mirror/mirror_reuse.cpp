@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "mirror/mirror_reuse.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <optional>
 #include <span>
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "base/ordered_work.hpp"
 #include "jss/codec/layout.hpp"
 
@@ -115,8 +114,8 @@ class ChecksumComparison {
     RemoteRequest request = archive_.whole_request(segment_, group.size() * k_max_part_bytes);
     std::string ranges;
     for (const Candidate& one : group) {
-      ranges += fmt::format("{}{}-{}", ranges.empty() ? "bytes=" : ",", one.checksum_offset(),
-                            one.checksum_offset() + k_frame_checksum_bytes - 1);
+      ranges += base::format("{}{}-{}", ranges.empty() ? "bytes=" : ",", one.checksum_offset(),
+                             one.checksum_offset() + k_frame_checksum_bytes - 1);
     }
     request.headers.emplace("Range", ranges);
     request.headers.emplace("If-Range", generation_.etag);
@@ -152,8 +151,8 @@ class ChecksumComparison {
     std::size_t found = 0;
     for (Candidate& one : group) {
       const std::size_t part = rest.find(
-          fmt::format("bytes {}-{}/{}\r\n", one.checksum_offset(),
-                      one.checksum_offset() + k_frame_checksum_bytes - 1, generation_.size_bytes));
+          base::format("bytes {}-{}/{}\r\n", one.checksum_offset(),
+                       one.checksum_offset() + k_frame_checksum_bytes - 1, generation_.size_bytes));
       const std::size_t body = rest.find("\r\n\r\n", part);
       if (body == rest.npos || rest.size() - body < 4 + k_frame_checksum_bytes) {
         break;

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "model/cursor.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -12,6 +10,7 @@
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "model/column_types.hpp"
 #include "model/continuity.hpp"
@@ -159,9 +158,9 @@ Result<Continuity> without_record(Answer kind, std::uint64_t last, std::string_v
     return fail(ErrorCode::locked, reasons::k_changed_while_reading,
                 "the log was rewritten while it was read; try again");
   }
-  const std::string number = is_shown_number(last) ? fmt::format(" ({})", last) : "";
+  const std::string number = is_shown_number(last) ? base::format(" ({})", last) : "";
   return answer(kind, extent,
-                {.cause = fmt::format("the last record that was read{} {}", number, how)});
+                {.cause = base::format("the last record that was read{} {}", number, how)});
 }
 
 }  // namespace
@@ -173,10 +172,10 @@ std::string Cursor::text() const {
   }
   std::string out;
   for (const auto& field : {last, store, epoch, fingerprint, time, segment}) {
-    out += field ? fmt::format("{:x}-", *field) : "-";
+    out += field ? base::format("{:x}-", *field) : "-";
   }
   out += segment_complete ? '1' : '0';
-  return truncations != 0 ? fmt::format("{}-{:x}", out, truncations) : out;
+  return truncations != 0 ? base::format("{}-{:x}", out, truncations) : out;
 }
 
 std::optional<Cursor> Cursor::parse(std::string_view text) {
@@ -270,8 +269,8 @@ Continuity check_cursor(const Cursor& cursor, const LogExtent& extent) {
   if (const std::uint64_t cut = extent.truncations.lowest_since(cursor.truncations);
       cursor.fingerprint && cut < from) {
     return answer(Answer::went_back, extent,
-                  {.cause = fmt::format("a truncation removed the last {} record(s) that were read",
-                                        from - cut)});
+                  {.cause = base::format(
+                       "a truncation removed the last {} record(s) that were read", from - cut)});
   }
   bool removed = from < extent.first && !is_start_hidden(from, extent);
   if (cursor.segment && extent.first_segment) {
@@ -279,8 +278,8 @@ Continuity check_cursor(const Cursor& cursor, const LogExtent& extent) {
     if (removed && *cursor.segment >= *extent.first_segment && cursor.fingerprint &&
         hole_at(from - 1, extent) == nullptr) {
       return answer(Answer::another_store, extent,
-                    {.cause = fmt::format("its segment {} starts after record {}",
-                                          *extent.first_segment, from - 1)});
+                    {.cause = base::format("its segment {} starts after record {}",
+                                           *extent.first_segment, from - 1)});
     }
     // If no record is left, the extent has no first number.
     removed = (removed || extent.first == 0) &&

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "model/log_extent.hpp"
 
-#include <fmt/format.h>
-
 #include <tuple>
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 #include "model/cursor.hpp"
 
@@ -15,8 +14,8 @@ namespace varve::model {
 // The times of a store's own loss come from its neighbours, and change with those.
 std::string Gap::id() const {
   const std::string key =
-      is_own_loss() ? fmt::format("{} {}", first.value_or(0), last.value_or(0)) : json().text();
-  return fmt::format("{:016x}", base::xxh3_64(base::as_bytes(key)));
+      is_own_loss() ? base::format("{} {}", first.value_or(0), last.value_or(0)) : json().text();
+  return base::format("{:016x}", base::xxh3_64(base::as_bytes(key)));
 }
 
 bool Gap::operator==(const Gap& other) const {
@@ -38,15 +37,15 @@ std::string Gap::text() const {
   if (!is_shown_number(first.value_or(0)) || !is_shown_number(last.value_or(0))) {
     if (first && last && is_shown_number(*last - *first)) {
       range = first == last ? "1 record is missing"
-                            : fmt::format("{} records are missing", *last - *first + 1);
+                            : base::format("{} records are missing", *last - *first + 1);
     }
   } else if (first && last) {
-    range = first == last ? fmt::format("record {} is missing", *first)
-                          : fmt::format("records {} to {} are missing", *first, *last);
+    range = first == last ? base::format("record {} is missing", *first)
+                          : base::format("records {} to {} are missing", *first, *last);
   } else if (first) {
-    range = fmt::format("records from {} on may be missing", *first);
+    range = base::format("records from {} on may be missing", *first);
   } else if (last) {
-    range = fmt::format("records up to {} may be missing", *last);
+    range = base::format("records up to {} may be missing", *last);
   } else {
     if (since_us) {
       base::append_rfc3339(range += " from ", *since_us);

@@ -2,13 +2,12 @@
 // The refusal of a program that was built with only some of the products.
 #pragma once
 
-#include <fmt/format.h>
-
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/format.hpp"
 #include "model/descriptor.hpp"
 
 namespace varve::model {
@@ -18,10 +17,10 @@ inline std::unexpected<Error> missing_product(std::string_view subject, std::str
                                               const std::string& path = {}) {
   return fail(
       ErrorCode::unsupported, "missing-product",
-      fmt::format("{0} needs the product `{1}`, which this build of Varve lacks; add {1} to "
-                  "the arguments of scripts/quickstart, or to VARVE_COMPONENTS, and build "
-                  "again; pip needs --force-reinstall --no-cache-dir for that",
-                  subject, product),
+      base::format("{0} needs the product `{1}`, which this build of Varve lacks; add {1} to "
+                   "the arguments of scripts/quickstart, or to VARVE_COMPONENTS, and build "
+                   "again; pip needs --force-reinstall --no-cache-dir for that",
+                   subject, product),
       path);
 }
 
@@ -32,7 +31,7 @@ inline Result<void> require_built(const Format& format, const std::string& path)
   if (is_built(format)) {
     return {};
   }
-  return missing_product(fmt::format("the format {}", format.name()),
+  return missing_product(base::format("the format {}", format.name()),
                          format.descriptor().missing_product, path);
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "model/options.hpp"
 
-#include <fmt/format.h>
+#include "base/format.hpp"
 #include "base/size_text.hpp"
 #include "base/time_text.hpp"
 #include "base/whole_number.hpp"
@@ -35,7 +35,7 @@ Result<std::uint64_t> parse_size(std::string_view option, std::string_view text)
   }
   return fail(
       ErrorCode::invalid_argument, std::string(option),
-      fmt::format("--{} '{}': expected a size such as 4096, 64K, 512M or 2G", option, text));
+      base::format("--{} '{}': expected a size such as 4096, 64K, 512M or 2G", option, text));
 }
 
 Result<std::uint64_t> parse_duration_ms(std::string_view option, std::string_view text,
@@ -44,12 +44,12 @@ Result<std::uint64_t> parse_duration_ms(std::string_view option, std::string_vie
     const auto unit_ms = static_cast<std::uint64_t>(bare_unit.count());
     return *count > UINT64_MAX / unit_ms ? UINT64_MAX : *count * unit_ms;
   }
-  if (const auto time = base::parse_typed_time(fmt::format("+{}", text), 0)) {
+  if (const auto time = base::parse_typed_time(base::format("+{}", text), 0)) {
     return static_cast<std::uint64_t>(time->microseconds) / 1000;
   }
   return fail(ErrorCode::invalid_argument, std::string(option),
-              fmt::format("--{} '{}': expected a duration such as 500ms, 90s, 10m, 1h30m or 7d",
-                          option, text));
+              base::format("--{} '{}': expected a duration such as 500ms, 90s, 10m, 1h30m or 7d",
+                           option, text));
 }
 
 }  // namespace varve::model

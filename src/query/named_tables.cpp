@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/named_tables.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <cctype>
 #include <utility>
 
+#include "base/format.hpp"
 #include "model/descriptor.hpp"
 #include "model/extra_columns.hpp"
 #include "model/table_names.hpp"
@@ -91,7 +89,7 @@ std::vector<std::string> table_list(const StoreSource& source,
 }
 
 std::string table_names(const StoreSource& source, const std::vector<NamedTable>& named) {
-  return fmt::format("{}", fmt::join(table_list(source, named), ", "));
+  return base::join(table_list(source, named), ", ");
 }
 
 bool may_name(std::string_view statement, std::string_view name) {

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/sql_parameters.hpp"
 
-#include <fmt/format.h>
-
 #include <cmath>
 #include <set>
 
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
@@ -40,12 +39,12 @@ struct SqlConstant {
   std::string operator()(std::int64_t value) const { return std::to_string(value); }
   std::string operator()(double value) const {
     if (duckdb) {
-      return fmt::format("'{}'::DOUBLE", value);
+      return base::format("'{}'::DOUBLE", value);
     }
     if (std::isinf(value)) {
       return value < 0 ? "-9e999" : "9e999";
     }
-    return std::isnan(value) ? "null" : fmt::format("{:.18e}", value);
+    return std::isnan(value) ? "null" : base::format("{:.18e}", value);
   }
   // DuckDB has many forms of quoting, and edits a statement before it parses it. So it gets text as
   // hexadecimal digits, except for dates, which it converts only from a plain literal.
@@ -63,9 +62,9 @@ struct SqlConstant {
     return duckdb ? "unhex('" + digits + "')" : "x'" + digits + "'";
   }
   std::string operator()(SqlParameter::Time time) const {
-    return duckdb ? fmt::format("make_timestamp({})::TIMESTAMPTZ", time.microseconds)
+    return duckdb ? base::format("make_timestamp({})::TIMESTAMPTZ", time.microseconds)
            : time.microseconds < 0 ? std::to_string(time.microseconds)
-                                   : fmt::format("varve_time('{}us')", time.microseconds);
+                                   : base::format("varve_time('{}us')", time.microseconds);
   }
   std::string operator()(const SqlParameter::List& list) const {
     // SQLite's json_array() takes few arguments, and rounds them.
@@ -113,9 +112,9 @@ Result<std::string> bind_parameters(std::string_view statement, SqlEngine engine
     const std::string name = token.value.empty() ? std::to_string(++highest) : token.value;
     if (!parameters.contains(name)) {
       return fail(ErrorCode::invalid_argument, "sql",
-                  fmt::format("sql: the parameter {0} has no value; pass --param {0}=VALUE "
-                              "(`parameters` in Python)",
-                              name));
+                  base::format("sql: the parameter {0} has no value; pass --param {0}=VALUE "
+                               "(`parameters` in Python)",
+                               name));
     }
     used.insert(name);
     out.append(copied, token.source.data())

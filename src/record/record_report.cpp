@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
 
+#include "base/format.hpp"
 #include "record/record.hpp"
 
 namespace varve::serve {
@@ -28,7 +28,7 @@ std::string size_in_words(std::uint64_t bytes) {
   for (; size >= 1024 && unit + 1 < k_units.size(); ++unit) {
     size /= 1024;
   }
-  return fmt::format("{:.{}f} {}", size, unit == 0 ? 0 : 1, k_units[unit]);
+  return base::format("{:.{}f} {}", size, unit == 0 ? 0 : 1, k_units[unit]);
 }
 
 std::string age_in_words(std::chrono::microseconds age) {
@@ -36,10 +36,10 @@ std::string age_in_words(std::chrono::microseconds age) {
   for (const auto& [length, name] :
        {Unit(86'400, "day"), Unit(3600, "hour"), Unit(60, "minute"), Unit(1, "second")}) {
     if ((age % length).count() == 0) {
-      return fmt::format("{} {}{}", age / length, name, age == length ? "" : "s");
+      return base::format("{} {}{}", age / length, name, age == length ? "" : "s");
     }
   }
-  return fmt::format("{} seconds", std::chrono::duration<double>(age).count());
+  return base::format("{} seconds", std::chrono::duration<double>(age).count());
 }
 
 Json RecordCounters::to_json(const std::string& url, const std::string& path) const {

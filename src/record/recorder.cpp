@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/recorder.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <utility>
 
 #include "base/assert.hpp"
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 
 namespace varve::serve {
@@ -379,7 +378,7 @@ Flow<> Recorder::wait(const Turn& last) {
   // Resuming at a seq is cheaper than a rewind, so a host that was working gets one more chance.
   const std::int64_t wait_us = hosts_.back_off(key_refused || failed.refusal.has_value(),
                                                !had_rows || last.cause != Cause::lost);
-  options_.notify(fmt::format(
+  options_.notify(base::format(
       "{}{}{}; {} in {:.1f} s", last.cause == Cause::lost && !failed.refusal ? "" : "warning: ",
       last.error.text(), advice, &host() == &failed ? "retrying" : "trying " + host().name,
       static_cast<double>(wait_us) / 1e6));

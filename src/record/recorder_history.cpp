@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // How to get the events that a host's stream does not have.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 #include "base/reasons.hpp"
 #include "record/recorder.hpp"
@@ -141,8 +141,8 @@ Flow<> Recorder::find_start(SourceArchive& source) {
 void Recorder::announce_backfill(const SourceArchive& source, std::uint64_t first,
                                  std::uint64_t last) {
   const std::uint64_t bytes = source.size_bytes(first, last);
-  options_.notify(fmt::format("backfilling seq {} to {} from the server's archive: up to {}", first,
-                              last, size_in_words(bytes)));
+  options_.notify(base::format("backfilling seq {} to {} from the server's archive: up to {}",
+                               first, last, size_in_words(bytes)));
   const Retention& keep = options_.keep;
   std::uint64_t removed =
       keep.age ? source.size_bytes(first, last, world_.environment.now_us() - keep.age->count())
@@ -152,10 +152,10 @@ void Recorder::announce_backfill(const SourceArchive& source, std::uint64_t firs
   }
   if (removed > bytes / 2) {
     options_.notify(
-        fmt::format("warning: --keep will remove {:.0f} % of this backfill, in whole segments; to "
-                    "fetch less, begin a "
-                    "new archive with a later --from",
-                    100 * static_cast<double>(removed) / static_cast<double>(bytes)));
+        base::format("warning: --keep will remove {:.0f} % of this backfill, in whole segments; to "
+                     "fetch less, begin a "
+                     "new archive with a later --from",
+                     100 * static_cast<double>(removed) / static_cast<double>(bytes)));
   }
 }
 
@@ -395,16 +395,16 @@ Flow<> Recorder::cross(const Hole& hole) {
   } else if (!position_.has_rows() && was_requested && !hole.doubtful) {
     const bool wants_all = note.from_seq && *note.from_seq <= 1;
     if (!(wants_all && hole.next_seq <= 1U) && !std::exchange(reported_late_start_, true)) {
-      options_.notify(fmt::format(
+      options_.notify(base::format(
           "warning: the source begins later than --from, at {}; earlier events are missing",
-          hole.next_seq ? fmt::format("seq {}", *hole.next_seq)
+          hole.next_seq ? base::format("seq {}", *hole.next_seq)
                         : time_in_words(hole.next_us.value_or(0))));
     }
   } else {
     const std::optional<std::uint64_t> seq = position_.seq();
     std::string what =
         seq && hole.next_seq
-            ? fmt::format("the events with seq {} to {}", *seq + 1, *hole.next_seq - 1)
+            ? base::format("the events with seq {} to {}", *seq + 1, *hole.next_seq - 1)
             : "the events after " + time_in_words(position_.has_rows()
                                                       ? position_.complete_us()
                                                       : position_.time().value_or(0));
@@ -414,7 +414,7 @@ Flow<> Recorder::cross(const Hole& hole) {
                                : attempt_.foreign && !attempt_.verified
                                    ? "pass --switch-source if this is another server"
                                    : nullptr;
-    what += remedy != nullptr ? fmt::format("; {}", remedy) : "";
+    what += remedy != nullptr ? base::format("; {}", remedy) : "";
     if (!hosts_.report_lack(hole.next_us.value_or(INT64_MAX), hole.doubtful)) {
       return turn(Cause::events_missing,
                   source_error(ENOENT, model::k_gap_reason, what, host().name));

@@ -8,13 +8,13 @@
 // On an idle server, each of those steps is a wait. `varve serve` therefore states where its log
 // ends, which spares a run that stops there both the live event and the pause. It also marks that
 // place in the stream. If it is too old to do so, a probe reads what the filter has left out.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <utility>
 
+#include "base/format.hpp"
 #include "record/recorder.hpp"
 
 namespace varve::serve {
@@ -144,7 +144,7 @@ bool Recorder::is_replay_over(const SilenceFacts& facts) const {
 
 void Recorder::report_wait() {
   if (options_.catch_up && !std::exchange(reported_wait_, true)) {
-    options_.notify(fmt::format(
+    options_.notify(base::format(
         "{} does not say where its replay ends, so --catch-up waits until it has passed a live "
         "event, or until no event has matched for {} s (--timeout)",
         host().name, std::chrono::ceil<std::chrono::seconds>(options_.silence).count()));

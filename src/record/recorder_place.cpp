@@ -6,13 +6,13 @@
 //    like the beginning of the log.
 // 2. If the host was set up later, the time up to the end of its bootstrap is a gap.
 // 3. The replay skips the bootstrap, unless the user has asked for all earlier records.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <utility>
 
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "record/recorder.hpp"
 
 namespace varve::serve {
@@ -204,14 +204,14 @@ Flow<> Recorder::obey(RewindFacts facts) {
     case RewindRuling::start_over:
       return turn(Cause::no_common_place);
     case RewindRuling::refuse:
-      return turn(
-          Cause::different_source,
-          source_error(EEXIST, model::k_another_store_reason,
-                       fmt::format("only {} can continue the backfill, because each server has the "
+      return turn(Cause::different_source,
+                  source_error(
+                      EEXIST, model::k_another_store_reason,
+                      base::format("only {} can continue the backfill, because each server has the "
                                    "accounts in its own order; wait for it, or pass "
                                    "--switch-source to fetch all records again from this one",
                                    note.source.empty() ? "the archive's source" : note.source),
-                       host().name));
+                      host().name));
     case RewindRuling::gap:
       break;
   }
@@ -257,8 +257,8 @@ Flow<> Recorder::start_over() {
     if (!first || first->seq != 1) {
       Error& error = source.error();
       error.message =
-          fmt::format("starting over needs this server's archive: {}{}{}", error.message,
-                      attempt_.needs_key ? "; " : "", attempt_.needs_key ? k_key_remedy : "");
+          base::format("starting over needs this server's archive: {}{}{}", error.message,
+                       attempt_.needs_key ? "; " : "", attempt_.needs_key ? k_key_remedy : "");
       return turn(may_list_later(error) ? Cause::lost : Cause::different_source, std::move(error));
     }
   }

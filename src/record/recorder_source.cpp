@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Whether a host continues the archive by its seqs, and whether the archive ends in a download.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
 #include <map>
 #include <utility>
 
+#include "base/format.hpp"
 #include "record/history/download_signs.hpp"
 #include "record/recorder.hpp"
 
@@ -108,7 +108,7 @@ Flow<History> Recorder::identify(SourceArchive* source, const std::optional<RowM
     VARVE_ASSIGN(const auto row, row_of_host(source, recorded->seq));
     if (row && row->seq == recorded->seq) {
       found.distant = row->content == recorded->content ? Witness::same : Witness::differs;
-      contradiction = fmt::format("its event with seq {} differs from the recorded one", row->seq);
+      contradiction = base::format("its event with seq {} differs from the recorded one", row->seq);
     }
   }
   if (found.distant == Witness::gone && last && last->seq > anchor.seq && attempt_.foreign) {
@@ -117,7 +117,7 @@ Flow<History> Recorder::identify(SourceArchive* source, const std::optional<RowM
         std::ranges::find(recent, last->content, &RowMark::content) != recent.end()) {
       found.distant = Witness::differs;
       contradiction =
-          fmt::format("its seq {} is not newer than the recorded seq {}", last->seq, anchor.seq);
+          base::format("its seq {} is not newer than the recorded seq {}", last->seq, anchor.seq);
     }
   }
   const History history = model::judge_history(found);
@@ -208,9 +208,9 @@ Flow<> Recorder::obey(SourceFacts facts, const std::string& contradiction) {
                         "time and keeping all recorded rows");
       } else {
         options_.notify(
-            fmt::format("warning: {} no longer has the recorded event at its seq {}, as after a "
-                        "crash or a restore; rewinding by time and keeping all recorded rows",
-                        host().name, position_.anchor().value_or(RowMark()).seq));
+            base::format("warning: {} no longer has the recorded event at its seq {}, as after a "
+                         "crash or a restore; rewinding by time and keeping all recorded rows",
+                         host().name, position_.anchor().value_or(RowMark()).seq));
       }
       history_.cancel();
       break;
@@ -303,8 +303,8 @@ Flow<> Recorder::check_start(const std::optional<RowMark>& first) {
     return {};
   }
   options_.notify(
-      fmt::format("warning: the start, seq {}, is beyond the end of {}; recording from now on",
-                  from, host().name));
+      base::format("warning: the start, seq {}, is beyond the end of {}; recording from now on",
+                   from, host().name));
   connection_.cursor.reset();
   VARVE_TRY(position_.start_live(connection_.opened_at_us));
   return {};

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // One connection to a stream: its cursor, its events, and what its silence means.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 #include "jss/commands/set_aside.hpp"
 #include "jss/payload/end_mark.hpp"
@@ -69,18 +69,18 @@ Flow<> Recorder::stream() {
   } else if (const auto from_us = position_.note().from_time_us;
              !position_.has_rows() && from_us &&
              is_much_later(*from_us, connection_.opened_at_us)) {
-    options_.notify(fmt::format(
+    options_.notify(base::format(
         "warning: the start, {}, is in the future; {}", time_in_words(*from_us),
         options_.from.time_us ? "nothing is recorded until then" : "recording from now on"));
     VARVE_TRY(position_.start_live(connection_.opened_at_us));
   }
-  std::string place = connection_.cursor ? fmt::format("cursor {}", *connection_.cursor)
+  std::string place = connection_.cursor ? base::format("cursor {}", *connection_.cursor)
                                          : std::string("its live end");
   if (position_.overlap() != nullptr && !position_.seq()) {
     base::append_rfc3339(place += ", rewinding to ", position_.time().value_or(0));
   }
-  options_.notify(fmt::format("connected to the {} stream of {} at {}", is_legacy() ? "v1" : "v2",
-                              host().name, place));
+  options_.notify(base::format("connected to the {} stream of {} at {}", is_legacy() ? "v1" : "v2",
+                               host().name, place));
   connection_.opened_us = connection_.active_us = connection_.lag_checked_us = world_.steady_us();
   connection_.checked = !connection_.cursor;
   quiet_before_us_ = position_.note().quiet_until_us;
@@ -263,8 +263,8 @@ Result<void> Recorder::set_aside(const StreamChunk& chunk, bool is_replay) {
   VARVE_TRY(archive_.set_aside(messages, is_replay));
   for (const jss::RejectedMessage& message : messages) {
     if (++counters_.rejected <= k_max_reported_rejections) {
-      options_.notify(fmt::format("warning: rejected an event: {}; it is saved in {}",
-                                  message.reason, jss::k_set_aside_name));
+      options_.notify(base::format("warning: rejected an event: {}; it is saved in {}",
+                                   message.reason, jss::k_set_aside_name));
     }
   }
   return {};
@@ -400,7 +400,7 @@ Flow<> Recorder::end_quiet_connection() {
     }
   }
   counters_.stalled = 1;
-  return host_fault(fmt::format("the server has sent no event for {} s", quiet_s), Cause::stalled);
+  return host_fault(base::format("the server has sent no event for {} s", quiet_s), Cause::stalled);
 }
 
 Flow<> Recorder::check_lag(std::int64_t event_us) {
@@ -431,7 +431,7 @@ Flow<> Recorder::check_lag(std::int64_t event_us) {
   }
   // If the next host is no better, the local clock is the likely cause.
   tolerated_lag_us_ = lag_us;
-  return host_fault(fmt::format("the server is {} s behind", lag_us / 1'000'000), Cause::behind);
+  return host_fault(base::format("the server is {} s behind", lag_us / 1'000'000), Cause::behind);
 }
 
 }  // namespace varve::serve

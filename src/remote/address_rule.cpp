@@ -2,7 +2,6 @@
 #include "remote/address_rule.hpp"
 
 #include <arpa/inet.h>
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
@@ -11,6 +10,7 @@
 #include <optional>
 
 #include "base/endian.hpp"
+#include "base/format.hpp"
 
 namespace varve::serve {
 
@@ -104,7 +104,7 @@ std::optional<RemoteAddress> address_of_proxy(std::string_view proxy) {
 
 std::unexpected<Error> distrust(const std::string& origin, std::string_view why) {
   return fail(ErrorCode::unsupported, k_untrusted_host_reason,
-              fmt::format("{}; name it with --trust-host to allow that", why), origin);
+              base::format("{}; name it with --trust-host to allow that", why), origin);
 }
 
 }  // namespace

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/aws_settings.hpp"
 
-#include <fmt/format.h>
 #include <simdjson.h>
 
 #include <algorithm>
@@ -10,6 +9,7 @@
 #include <map>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/json/json_parsed.hpp"
 #include "base/time_text.hpp"
 #include "base/whole_number.hpp"
@@ -97,7 +97,7 @@ Result<AwsProfile> read_profile(const VariableLookup& variable, const std::strin
   const bool has_keys = read_section(text_of(keys), "", name, profile);
   if (!configured && !has_keys && name != "default") {
     return bad_aws_setting(
-        fmt::format("AWS_PROFILE names '{}', which is in neither {} nor {}", name, config, keys));
+        base::format("AWS_PROFILE names '{}', which is in neither {} nor {}", name, config, keys));
   }
   if (AwsProfile services;
       !profile["services"].empty() &&
@@ -123,8 +123,8 @@ Result<void> read_endpoint(const VariableLookup& variable, AwsProfile& profile, 
         first_of({variable("AWS_ENDPOINT_URL_S3"), variable("AWS_ENDPOINT_URL")});
     if (given.empty() && !profile["services"].empty() && !profile.contains(k_service_endpoint)) {
       return bad_aws_setting(
-          fmt::format("the AWS profile names the section [services {}], which does not exist",
-                      profile["services"]));
+          base::format("the AWS profile names the section [services {}], which does not exist",
+                       profile["services"]));
     }
     out.endpoint_url = first_of({given, profile[k_service_endpoint], profile["endpoint_url"]});
     if (out.endpoint_url.empty() && !profile["s3.endpoint_url"].empty()) {
@@ -151,7 +151,7 @@ std::string why_no_credentials(const VariableLookup& variable) {
   for (const char* name : {"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_FULL_URI",
                            "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"}) {
     if (!variable(name).empty()) {
-      return fmt::format("Varve does not fetch credentials for {}; {}", name, remedy);
+      return base::format("Varve does not fetch credentials for {}; {}", name, remedy);
     }
   }
   return "no credentials were found; set AWS_PROFILE, or AWS_ACCESS_KEY_ID and "
@@ -171,10 +171,11 @@ Result<void> check_credentials(const AwsCredentials& credentials) {
 }
 
 std::unexpected<Error> process_failure(const char* why) {
-  auto failure = fail(ErrorCode::io, "credential-process",
-                      fmt::format("the credential_process of the AWS profile {}; run it by hand to "
-                                  "see what is wrong",
-                                  why));
+  auto failure =
+      fail(ErrorCode::io, "credential-process",
+           base::format("the credential_process of the AWS profile {}; run it by hand to "
+                        "see what is wrong",
+                        why));
   failure.error().system_errno = EACCES;
   return failure;
 }
@@ -235,10 +236,10 @@ Result<AwsSettings> read_aws_settings(const VariableLookup& variable) {
        (profile.contains("sso_session") || profile.contains("sso_start_url") ||
         profile.contains("login_session")))) {
     usable = bad_aws_setting(
-        fmt::format("the AWS profile '{0}' assumes a role or needs a sign-in; use a profile with "
-                    "`credential_process = aws configure export-credentials --profile {0}`, and "
-                    "name that second profile in AWS_PROFILE",
-                    first_of({named, "default"})));
+        base::format("the AWS profile '{0}' assumes a role or needs a sign-in; use a profile with "
+                     "`credential_process = aws configure export-credentials --profile {0}`, and "
+                     "name that second profile in AWS_PROFILE",
+                     first_of({named, "default"})));
   }
   out.why_unsigned = usable ? why_no_credentials(variable) : usable.error().message;
   if (!usable && out.unasked) {

@@ -1,19 +1,18 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/aws_signature.hpp"
 
-#include <fmt/chrono.h>
-#include <fmt/format.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
 #include <algorithm>
-#include <ctime>
+#include <chrono>
 #include <map>
 #include <new>
 #include <set>
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/text_coding.hpp"
 
 namespace varve::serve {
@@ -45,7 +44,7 @@ std::string canonical_query(std::string_view query) {
   }
   std::string out;
   for (const auto& [name, value] : parameters) {
-    out += fmt::format("{}{}={}", out.empty() ? "" : "&", name, value);
+    out += base::format("{}{}={}", out.empty() ? "" : "&", name, value);
   }
   return out;
 }
@@ -59,8 +58,8 @@ HeaderMap sign_s3_request(const AwsSigner& signer, std::string_view method, std:
   url.remove_prefix(host.size());
   const std::string_view path = url.substr(0, url.find('?'));
   const std::string_view query = url.substr(std::min(path.size() + 1, url.size()));
-  const std::string time =
-      fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(static_cast<std::time_t>(unix_seconds)));
+  const std::string time = base::format(
+      "{:%Y%m%dT%H%M%SZ}", std::chrono::sys_seconds(std::chrono::seconds(unix_seconds)));
   const std::string payload_hash = sha256_hex("");
   headers.emplace("Host", host);
   headers.emplace("x-amz-content-sha256", payload_hash);
@@ -76,23 +75,23 @@ HeaderMap sign_s3_request(const AwsSigner& signer, std::string_view method, std:
   std::string lines;
   for (const auto& [name, value] : sorted) {
     names += (names.empty() ? "" : ";") + name;
-    lines += fmt::format("{}:{}\n", name, value);
+    lines += base::format("{}:{}\n", name, value);
   }
   const std::string request =
-      fmt::format("{}\n{}\n{}\n{}\n{}\n{}", method, path.empty() ? "/" : path,
-                  canonical_query(query), lines, names, payload_hash);
+      base::format("{}\n{}\n{}\n{}\n{}\n{}", method, path.empty() ? "/" : path,
+                   canonical_query(query), lines, names, payload_hash);
 
   const std::string day = time.substr(0, time.find('T'));
-  const std::string scope = fmt::format("{}/{}/s3/aws4_request", day, signer.region);
+  const std::string scope = base::format("{}/{}/s3/aws4_request", day, signer.region);
   std::string mac = "AWS4" + signer.secret;
   for (const std::string& text :
        {day, signer.region, std::string("s3"), std::string("aws4_request"),
-        fmt::format("AWS4-HMAC-SHA256\n{}\n{}\n{}", time, scope, sha256_hex(request))}) {
+        base::format("AWS4-HMAC-SHA256\n{}\n{}\n{}", time, scope, sha256_hex(request))}) {
     mac = hmac_sha256(mac, text);
   }
   headers.emplace("Authorization",
-                  fmt::format("AWS4-HMAC-SHA256 Credential={}/{}, SignedHeaders={}, Signature={}",
-                              signer.key_id, scope, names, base::to_hex(base::as_bytes(mac))));
+                  base::format("AWS4-HMAC-SHA256 Credential={}/{}, SignedHeaders={}, Signature={}",
+                               signer.key_id, scope, names, base::to_hex(base::as_bytes(mac))));
   return headers;
 }
 

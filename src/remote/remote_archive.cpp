@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/remote_archive.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <set>
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
@@ -96,8 +95,8 @@ std::string RemoteArchive::target(std::string_view service, std::string_view que
 Result<SegmentPage> RemoteArchive::list_page(const std::string& cursor, unsigned limit) {
   RemoteRequest request;
   request.target = target("listSegments",
-                          fmt::format("limit={}{}{}", limit,
-                                      cursor.empty() ? "" : "&cursor=", encode_in_query(cursor)));
+                          base::format("limit={}{}{}", limit,
+                                       cursor.empty() ? "" : "&cursor=", encode_in_query(cursor)));
   request.max_bytes = k_most_page_bytes;
   request.check = check_not_cut<parse_segment_page>;
   VARVE_ASSIGN(const RemoteAnswer answer, http().send(request));
@@ -293,8 +292,8 @@ Result<void> RemoteArchive::check_delivery(const std::string& name, const Remote
   if (segment && segment->size_bytes == size_bytes) {
     return {};
   }
-  return invalid_reply(segment ? fmt::format("it has {} bytes, but the listed segment has {}",
-                                             size_bytes, segment->size_bytes)
+  return invalid_reply(segment ? base::format("it has {} bytes, but the listed segment has {}",
+                                              size_bytes, segment->size_bytes)
                                : "it is not a segment that the server lists");
 }
 

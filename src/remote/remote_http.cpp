@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/remote_http.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <condition_variable>
 #include <mutex>
@@ -10,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/format.hpp"
 #include "base/interrupt.hpp"
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
@@ -73,8 +72,8 @@ class Resumption {
     next.headers.erase("Range");
     next.headers.erase("If-Range");
     next.headers.emplace("Range",
-                         fmt::format("bytes={}-{}", first_ + received_,
-                                     length_ ? std::to_string(first_ + *length_ - 1) : ""));
+                         base::format("bytes={}-{}", first_ + received_,
+                                      length_ ? std::to_string(first_ + *length_ - 1) : ""));
     next.headers.emplace("If-Range", answer_.strong_etag());
     return next;
   }

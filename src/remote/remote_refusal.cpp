@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What a reply with an error status means to the user, and whether to try again.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <ctime>
 
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 #include "remote/remote_curl.hpp"
 #include "remote/remote_xml.hpp"
@@ -83,9 +83,9 @@ RemoteFailure refusal_of(const RemoteAnswer& answer, const RemoteOptions& option
   const int status = answer.status;
   const std::string said = explanation(answer, options);
   RemoteFailure out = transport_failure(
-      fmt::format("http-{}", status),
-      fmt::format("the server{} answered {}{}{}", answer.redirected ? ", after a redirect," : "",
-                  status, said.empty() ? "" : ": ", said),
+      base::format("http-{}", status),
+      base::format("the server{} answered {}{}{}", answer.redirected ? ", after a redirect," : "",
+                   status, said.empty() ? "" : ": ", said),
       (status >= 500 && status != 501) || status == 408 || status == 429);
   if (status == 429 || status == 503) {
     out.error.code = ErrorCode::locked;
@@ -93,7 +93,7 @@ RemoteFailure refusal_of(const RemoteAnswer& answer, const RemoteOptions& option
     if (options.pacer != nullptr && (status == 429 || asked)) {
       out.may_pass = out.paced = options.pacer->refused(asked);
       if (!out.paced) {
-        out.error.message += fmt::format(
+        out.error.message += base::format(
             "; the wait would exceed {} s without progress; try again later or raise "
             "VARVE_MAX_WAIT",
             std::chrono::ceil<std::chrono::seconds>(options.max_wait).count());

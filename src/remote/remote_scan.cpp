@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/remote_scan.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <functional>
 #include <mutex>
@@ -10,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/pipeline.hpp"
 #include "base/reasons.hpp"
 #include "jss/read/log_scan.hpp"
@@ -125,7 +124,7 @@ class RemoteSegments final : public jss::SegmentSource {
     Error error = first_unread_;
     if (unread_ > 1) {
       error.message +=
-          fmt::format("; {} more blocks or segments could not be fetched", unread_ - 1);
+          base::format("; {} more blocks or segments could not be fetched", unread_ - 1);
     }
     return std::unexpected(std::move(error));
   }
@@ -164,7 +163,7 @@ class RemoteSegments final : public jss::SegmentSource {
     }
     Finding finding = jss::make_finding(
         "Decode", jss::k_stage_decode, name, 0, frame.size(), "block",
-        fmt::format("the block that the server sent does not decode: {}", fault->word));
+        base::format("the block that the server sent does not decode: {}", fault->word));
     finding.index = number;
     finding.expected = fault->expected;
     finding.actual = fault->actual;

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/remote_source.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 
 namespace varve::serve {
@@ -70,7 +69,7 @@ RemoteRequest RemoteSource::whole_request(const std::string& name, std::uint64_t
 RemoteRequest RemoteSource::range_request(const std::string& name, const Generation* generation,
                                           std::uint64_t offset, std::uint64_t length) const {
   RemoteRequest request = whole_request(name, length);
-  request.headers.emplace("Range", fmt::format("bytes={}-{}", offset, offset + length - 1));
+  request.headers.emplace("Range", base::format("bytes={}-{}", offset, offset + length - 1));
   if (generation != nullptr) {
     request.headers.emplace("If-Range", generation->etag);
   }

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/remote_store.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <deque>
 #include <utility>
 
+#include "base/format.hpp"
 #include "remote/reconnecting_view.hpp"
 #include "remote/remote_archive.hpp"
 #include "remote/remote_files.hpp"
@@ -118,9 +117,9 @@ Result<Located> locate_remote(const std::string& url, std::string_view format_na
       !format_name.empty() && format_name != archive.format->name()) {
     if (is_directory || named == nullptr || !named->descriptor().may_be_one_file) {
       return fail(ErrorCode::invalid_argument, "format",
-                  fmt::format("--format {}: what is read over HTTP is a {} archive or a "
-                              "single-file store; use s3:// for other stores",
-                              format_name, archive.format->name()));
+                  base::format("--format {}: what is read over HTTP is a {} archive or a "
+                               "single-file store; use s3:// for other stores",
+                               format_name, archive.format->name()));
     }
   } else if (is_directory) {
     return archive;

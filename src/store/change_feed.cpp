@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/change_feed.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <set>
 #include <utility>
 
+#include "base/format.hpp"
 #include "engine/function_sink.hpp"
 #include "model/table_names.hpp"
 #include "model/typed_tables.hpp"
@@ -48,8 +46,8 @@ Result<void> choose_feed_columns(const TableChoice& choice, std::vector<FeedTabl
   }
   if (!unused.empty()) {
     return fail(ErrorCode::invalid_argument, "column",
-                fmt::format("unknown column '{}' (available: {})", *unused.begin(),
-                            fmt::join(known, ", ")));
+                base::format("unknown column '{}' (available: {})", *unused.begin(),
+                             base::join(known, ", ")));
   }
   return {};
 }
@@ -105,7 +103,7 @@ std::string unrecorded_warning(const std::string& table, const model::ChangeDeco
   if (option.empty()) {
     return {};
   }
-  return fmt::format(
+  return base::format(
       "the recorder's filter excludes {}, so the table {} gets no new records; add {} to the "
       "command `varve record`, and --history for the earlier ones",
       decoder.collection(), table, option);

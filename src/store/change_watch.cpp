@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/change_watch.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <utility>
+
+#include "base/format.hpp"
 
 namespace varve::store {
 
@@ -19,8 +19,8 @@ constexpr std::chrono::nanoseconds k_coarsest_time = std::chrono::seconds(2);
 struct Signature {
   void add(const std::string& name, const io::FileIdentity& identity) {
     // A restore can put back a file's size and modification time, but not its change time.
-    text += fmt::format("{}:{}:{}:{}:{};", name, identity.inode, identity.size_bytes,
-                        identity.modified_ns, identity.changed_ns);
+    text += base::format("{}:{}:{}:{}:{};", name, identity.inode, identity.size_bytes,
+                         identity.modified_ns, identity.changed_ns);
     newest_ns = std::max(newest_ns, identity.modified_ns);
   }
   void add_members(const io::Directory& directory, int levels) {

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/continued_scan.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "base/assert.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "engine/batch_slice.hpp"
 #include "model/make_finding.hpp"
@@ -281,10 +280,10 @@ Result<void> ContinuedScan::start(StoreView& view, const ScanRequest& request,
   }
   VARVE_ASSIGN(const std::uint64_t first, first_sequence(view, extent, maker));
   if (first > std::max<std::uint64_t>(wanted, 1)) {
-    findings.add(
-        model::warning_finding("start-unavailable", "",
-                               fmt::format("the log starts at record {}; it lacks records {} to {}",
-                                           first, wanted, first - 1)));
+    findings.add(model::warning_finding(
+        "start-unavailable", "",
+        base::format("the log starts at record {}; it lacks records {} to {}", first, wanted,
+                     first - 1)));
   }
   return {};
 }
@@ -367,9 +366,9 @@ Result<ScanSummary> ContinuedScan::run(StoreView& view, ScanRequest request, Bat
   if (unchecked && summary.verdict <= Verdict::torn) {
     findings.add(model::warning_finding(
         "cursor-unchecked", "",
-        fmt::format("the last record that was read ({}) is now damaged or missing, so a restore "
-                    "since then would go unnoticed; run `varve verify`",
-                    *unchecked)));
+        base::format("the last record that was read ({}) is now damaged or missing, so a restore "
+                     "since then would go unnoticed; run `varve verify`",
+                     *unchecked)));
   }
   VARVE_TRY(pass.finish(summary, end));
   return summary;

@@ -2,10 +2,9 @@
 // The format's entry for the registration table.
 #include "tay/format.hpp"
 
-#include <fmt/format.h>
-
 #include <cerrno>
 
+#include "base/format.hpp"
 #include "engine/writable_format.hpp"
 #include "model/descriptor.hpp"
 #include "tay/admin/restore_impact.hpp"
@@ -98,7 +97,7 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
             R"({"base_ms":1000,"cap_ms":60000,"jitter_divisor":4,"version":1},"scheduled_at":null,)"
             R"("timeout_ms":30000,"worker_key":"probe"},"eligible_at":1000,"expected_revision":0,)"
             R"("job_id":")" +
-            fmt::format("{:032x}", number + 1) + "\"}}",
+            base::format("{:032x}", number + 1) + "\"}}",
         Face::log, shows, "recover seal"};
   }
 

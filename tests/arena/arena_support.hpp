@@ -3,9 +3,8 @@
 // images in memory, and the outcome of opening one in the words of the vectors.
 #pragma once
 
-#include <fmt/format.h>
-
 #include <cstdint>
+#include <format>
 #include <memory>
 #include <span>
 #include <string>
@@ -131,7 +130,7 @@ inline std::string reason_and_proof(const std::string& message) {
     const std::size_t begin = message.find(before) + before.size();
     return message.substr(begin, message.find(after, begin) - begin);
   };
-  return fmt::format(", reason {}, proof: {} at {}", between("fails its ", " check"),
+  return std::format(", reason {}, proof: {} at {}", between("fails its ", " check"),
                      message.contains("intact end marker") ? "marker" : "frame",
                      between(" at byte ", " "));
 }
@@ -147,9 +146,9 @@ inline std::string opened(const SegmentImage& image, unsigned threads = 1) {
   }
   std::string kind(to_text(state->kind));
   if (state->kind == TailState::Kind::torn) {
-    kind += fmt::format(", reason {}", state->bad.fault.word);
+    kind += std::format(", reason {}", state->bad.fault.word);
   }
-  return fmt::format("{} frame(s), log end {} ({}), next seq {}", state->frames, state->end, kind,
+  return std::format("{} frame(s), log end {} ({}), next seq {}", state->frames, state->end, kind,
                      state->next_seq);
 }
 inline std::string opened(std::string_view bytes, std::uint64_t logical_bytes = k_step_bytes) {

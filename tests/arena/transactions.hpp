@@ -3,8 +3,7 @@
 // replaced, deleted and made again.
 #pragma once
 
-#include <fmt/format.h>
-
+#include <format>
 #include <random>
 #include <string>
 #include <vector>
@@ -17,14 +16,14 @@ inline std::string txn(const std::string& mutations) {
   return std::string(k_txn2_magic) + "[" + mutations + "]";
 }
 inline std::string vector_json(std::uint32_t first, std::uint32_t second) {
-  return fmt::format(R"({{"dim":4096,"indices":[{},{}]}})", first, second);
+  return std::format(R"({{"dim":4096,"indices":[{},{}]}})", first, second);
 }
 
 // A Document of one chunk with the text "cats cats". `chunk_keys` and `keys` are further members,
 // each with a leading comma.
 inline std::string cats_document(const std::string& id, const std::string& chunk_keys = "",
                                  const std::string& keys = "") {
-  return fmt::format(
+  return std::format(
       R"({{"Document":{{"id":"{0}","source_uri":null,"version":"1","metadata":{{}},"chunks":[)"
       R"({{"id":"hms:chunk:{1}:{0}:0","text":"cats cats","start_byte":0,"end_byte":9,)"
       R"("vector":{{"dim":4096,"indices":[]}},"embedding":null,"terms":{{"cat":2}},)"
@@ -51,7 +50,7 @@ class Transactions {
 
   std::uint32_t below(std::uint32_t limit) { return static_cast<std::uint32_t>(random_() % limit); }
   std::string id(const char* kind) {
-    return fmt::format("\"{}{}\"", shared_ ? "x" : kind, below(6));
+    return std::format("\"{}{}\"", shared_ ? "x" : kind, below(6));
   }
   std::string vec() {
     const std::uint32_t first = below(4000);
@@ -60,18 +59,18 @@ class Transactions {
   const char* truth() { return below(2) == 0 ? "false" : "true"; }
 
   std::string document() {
-    const std::string name = fmt::format("doc{}", below(4));
+    const std::string name = std::format("doc{}", below(4));
     std::string chunks;
     std::uint32_t at = 0;
     for (std::uint32_t i = 0, count = 1 + below(3); i < count; ++i) {
       const std::string text(3 + below(20), static_cast<char>('a' + below(26)));
-      chunks += fmt::format(
+      chunks += std::format(
           R"({}{{"id":"hms:chunk:{}:{}:{}","text":"{}","start_byte":{},"end_byte":{},"vector":{},)"
           R"("embedding":null,"terms":{{"{}":1}},"word_count":1}})",
           i == 0 ? "" : ",", name.size(), name, i, text, at, at + text.size(), vec(), text);
       at += static_cast<std::uint32_t>(text.size());
     }
-    return fmt::format(
+    return std::format(
         R"({{"Document":{{"id":"{}","source_uri":null,"version":"{}","metadata":{{"n":{}}},)"
         R"("chunks":[{}]}}}})",
         name, below(9), below(9), chunks);
@@ -80,13 +79,13 @@ class Transactions {
   std::string mutation(std::uint32_t kind) {
     switch (static_cast<MutationKind>(kind)) {
       case MutationKind::vector:
-        return fmt::format(R"({{"Vector":{{"id":{},"vector":{}}}}})", id("v"), vec());
+        return std::format(R"({{"Vector":{{"id":{},"vector":{}}}}})", id("v"), vec());
       case MutationKind::atom:
-        return fmt::format(R"({{"Atom":{{"id":{},"vector":{}}}}})", id("a"), vec());
+        return std::format(R"({{"Atom":{{"id":{},"vector":{}}}}})", id("a"), vec());
       case MutationKind::composite:
-        return fmt::format(R"({{"Composite":{{"id":{},"vector":{}}}}})", id("c"), vec());
+        return std::format(R"({{"Composite":{{"id":{},"vector":{}}}}})", id("c"), vec());
       case MutationKind::stored_triple:
-        return fmt::format(R"({{"StoredTriple":{{"subject_id":{},"relation_id":{},"object_id":{},)"
+        return std::format(R"({{"StoredTriple":{{"subject_id":{},"relation_id":{},"object_id":{},)"
                            R"("composite_id":{},"deleted":false}}}})",
                            id("v"), id("r"), id("v"), id("c"));
       case MutationKind::document:
@@ -94,35 +93,35 @@ class Transactions {
       case MutationKind::derived:
         return derived();
       case MutationKind::delete_document:
-        return fmt::format(R"({{"DeleteDocument":{{"id":"doc{}"}}}})", below(4));
+        return std::format(R"({{"DeleteDocument":{{"id":"doc{}"}}}})", below(4));
       case MutationKind::delete_id:
-        return fmt::format(R"({{"Delete":{{"id":{}}}}})", id(below(2) == 0 ? "v" : "t"));
+        return std::format(R"({{"Delete":{{"id":{}}}}})", id(below(2) == 0 ? "v" : "t"));
       case MutationKind::triplet:
-        return fmt::format(R"({{"Triplet":{{"id":{},"subject":{},"relation":{},"object":{}}}}})",
+        return std::format(R"({{"Triplet":{{"id":{},"subject":{},"relation":{},"object":{}}}}})",
                            id("t"), id("a"), id("a"), id("a"));
       case MutationKind::relation:
-        return fmt::format(
+        return std::format(
             R"({{"Relation":{{"sourceId":{},"relationType":{},"targetId":{},"properties":null,)"
             R"("validFrom":{}.5,"validTo":0.0}}}})",
             id("v"), id("r"), id("v"), below(100));
       case MutationKind::remove_relation:
-        return fmt::format(R"({{"RemoveRelation":{{"source":{},"relation":{},"target":{}}}}})",
+        return std::format(R"({{"RemoveRelation":{{"source":{},"relation":{},"target":{}}}}})",
                            id("v"), id("r"), id("v"));
       case MutationKind::relation_type:
-        return fmt::format(R"({{"RelationType":{{"name":{},"transitive":{},"symmetric":{}}}}})",
+        return std::format(R"({{"RelationType":{{"name":{},"transitive":{},"symmetric":{}}}}})",
                            id("r"), truth(), truth());
       default:
         break;
     }
-    return fmt::format(R"({{"Rule":{{"name":{},"input_relations":[{}],"output_relation":{}}}}})",
+    return std::format(R"({{"Rule":{{"name":{},"input_relations":[{}],"output_relation":{}}}}})",
                        id("q"), id("r"), id("r"));
   }
 
   // The children's vectors, and that they belong together.
   std::string derived() {
-    const std::string owner = fmt::format("{}{}", shared_ ? "x" : "v", below(6));
-    const std::string child = fmt::format("\"hms:meaning:{}:{}:0\"", owner.size(), owner);
-    return fmt::format(
+    const std::string owner = std::format("{}{}", shared_ ? "x" : "v", below(6));
+    const std::string child = std::format("\"hms:meaning:{}:{}:0\"", owner.size(), owner);
+    return std::format(
         R"({{"Atom":{{"id":{},"vector":{}}}}},{{"Derived":{{"id":"{}","children":[{}]}}}})", child,
         vec(), owner, child);
   }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Backups of every format: the check against the catalogue, and files that the format does not
 // know.
-#include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include <format>
 #include <regex>
 
 #include "base/bytes.hpp"
@@ -267,7 +267,7 @@ TEST_P(ArenaSideFiles, OneThatDisagreesWithItsSidecarIsSavedAndGetsNoNewOne) {
   for (const std::string name : {"store.json", "vectors_data.bin/format.json"}) {
     const std::string text = text_of("/s/" + name).insert(1, R"("newer":1,)");
     put("/s/" + name, text);
-    put("/s/" + name + ".crc32", fmt::format("{:08x}\n", base::crc32(base::as_bytes(text))));
+    put("/s/" + name + ".crc32", std::format("{:08x}\n", base::crc32(base::as_bytes(text))));
     salvage();
     EXPECT_EQ(text_of("/new/" + name), text);
     EXPECT_EQ(text_of("/new/" + name + ".crc32"), text_of("/s/" + name + ".crc32"));

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What a store's events mean for a backup, and how they are read from its journal or from the notes
 // of release 0.6.
+#include <format>
+
 #include "engine/replace/store_history.hpp"
 
-#include <fmt/format.h>
 #include <gmock/gmock.h>
 
 #include "base/checksum.hpp"
@@ -101,7 +102,7 @@ class StoreWithHistory : public BackedUpStore {
   }
   std::string birth() { return std::to_string(done(disk.identity_of(k_path)).inode); }
   void put_note(const std::string& path, const std::string& line) {
-    const std::string text = fmt::format("{} {:08x}\n", line, base::crc32(base::as_bytes(line)));
+    const std::string text = std::format("{} {:08x}\n", line, base::crc32(base::as_bytes(line)));
     done(disk.put(path, base::as_bytes(text)));
   }
 };

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The decision about gaps, without a database or an archive.
-#include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <array>
+#include <format>
 #include <string>
 #include <vector>
 
+#include "base/format.hpp"
 #include "base/words.hpp"
 #include "database/gaps/decision.hpp"
 
@@ -91,12 +91,12 @@ class GapCase {
   bool has(std::string_view word) const { return base::lists_word(words_, word); }
 
   static void add_limits(const LoadLimits& limits, std::vector<std::string>& words) {
-    words.push_back(fmt::format("to={}", limits.cursor.last.value_or(0)));
+    words.push_back(std::format("to={}", limits.cursor.last.value_or(0)));
     if (limits.guarded_seq) {
-      words.push_back(fmt::format("guard={}", *limits.guarded_seq));
+      words.push_back(std::format("guard={}", *limits.guarded_seq));
     }
     if (limits.incomplete_until_us) {
-      words.push_back(fmt::format("incomplete={}", *limits.incomplete_until_us));
+      words.push_back(std::format("incomplete={}", *limits.incomplete_until_us));
     }
   }
 
@@ -123,15 +123,15 @@ class GapCase {
       words.emplace_back(state == GapState::kept ? "kept" : "missed");
     }
     if (const auto ahead_us = decision.ledger.ahead_until_us()) {
-      words.push_back(fmt::format("ahead={}", *ahead_us));
+      words.push_back(std::format("ahead={}", *ahead_us));
     }
     for (const MissedSpan& span : decision.fetches) {
-      words.push_back(fmt::format("fetch={}..{}",
+      words.push_back(std::format("fetch={}..{}",
                                   span.since_us == INT64_MIN ? "" : std::to_string(span.since_us),
                                   span.until_us ? std::to_string(*span.until_us) : ""));
     }
     words.insert(words.end(), decision.warnings.size(), "warn");
-    return fmt::to_string(fmt::join(words, " "));
+    return base::join(words, " ");
   }
 
   std::string_view words_;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/schema/index_plan.hpp"
 
-#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <array>
+#include <format>
 #include <vector>
 
 namespace varve::database {
@@ -15,7 +15,7 @@ std::string step_text(const std::optional<IndexStep>& step) {
   if (!step) {
     return "";
   }
-  return fmt::format("{} {}{}{}", k_verbs.at(static_cast<std::size_t>(step->kind)), step->name,
+  return std::format("{} {}{}{}", k_verbs.at(static_cast<std::size_t>(step->kind)), step->name,
                      step->new_name.empty() ? "" : " to ", step->new_name);
 }
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/schema/schema_plan.hpp"
+#include "base/format.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <array>
+#include <format>
 
 #include "base/words.hpp"
 #include "database/interface/invalid_records.hpp"
@@ -30,7 +30,7 @@ std::vector<ColumnEntry> entries_of(std::string_view words) {
 }
 
 StoredTable stored_table(std::string_view filled, std::string_view present) {
-  return {true, base::split_words(fmt::format("uri {}", present)), {entries_of(filled)}, true};
+  return {true, base::split_words(std::format("uri {}", present)), {entries_of(filled)}, true};
 }
 
 std::string step_words(const TablePlan& plan) {
@@ -40,7 +40,7 @@ std::string step_words(const TablePlan& plan) {
     words.push_back(k_kinds.at(static_cast<std::size_t>(step.kind)) +
                     (step.column.empty() ? "" : ':' + step.column));
   }
-  return fmt::to_string(fmt::join(words, " "));
+  return base::join(words, " ");
 }
 
 TEST(SchemaPlan, EachChangeOfALexiconHasItsSteps) {
@@ -90,7 +90,7 @@ TEST(SchemaPlan, EachChangeOfALexiconHasItsSteps) {
       wanted.entry.columns.push_back(entry);
       names.push_back(new_name.empty() ? '[' + entry.name + ']' : entry.name);
     }
-    EXPECT_EQ(fmt::to_string(fmt::join(names.begin() + 1, names.end(), " ")), one.bound);
+    EXPECT_EQ(base::join(std::span(names).subspan(1), " "), one.bound);
     const auto plan = plan_table(stored, wanted);
     ASSERT_TRUE(plan) << plan.error().message;
     EXPECT_EQ(step_words(*plan), one.steps);

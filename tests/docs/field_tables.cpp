@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "field_tables.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cctype>
+#include <format>
 #include <span>
 #include <stdexcept>
 
@@ -101,11 +100,11 @@ std::string as_kaitai(const std::vector<Field>& fields, std::size_t indent) {
       continue;  // its length follows from another field: written by hand
     }
     const bool number = field.kind != Field::Kind::bytes;
-    out += fmt::format("{:{}}- id: {}\n", "", indent, lower(field.name));
-    out += number ? fmt::format("{:{}}  type: {}{}\n", "", indent,
+    out += std::format("{:{}}- id: {}\n", "", indent, lower(field.name));
+    out += number ? std::format("{:{}}  type: {}{}\n", "", indent,
                                 field.kind == Field::Kind::number ? 'u' : 's', field.length)
-                  : fmt::format("{:{}}  size: {}\n", "", indent, field.length);
-    out += fmt::format("{:{}}  doc: \"{}\"\n", "", indent, escaped(field.meaning));
+                  : std::format("{:{}}  size: {}\n", "", indent, field.length);
+    out += std::format("{:{}}  doc: \"{}\"\n", "", indent, escaped(field.meaning));
   }
   return out;
 }
@@ -119,10 +118,10 @@ std::string as_imhex(const std::vector<Field>& fields, std::size_t indent) {
     const bool number = field.kind != Field::Kind::bytes;
     const std::string type =
         number
-            ? fmt::format("{}{}", field.kind == Field::Kind::number ? 'u' : 's', field.length * 8)
+            ? std::format("{}{}", field.kind == Field::Kind::number ? 'u' : 's', field.length * 8)
             : std::string("u8");
-    out += fmt::format("{:{}}{} {}{} [[comment(\"{}\")]];\n", "", indent, type, lower(field.name),
-                       number ? "" : fmt::format("[{}]", field.length), escaped(field.meaning));
+    out += std::format("{:{}}{} {}{} [[comment(\"{}\")]];\n", "", indent, type, lower(field.name),
+                       number ? "" : std::format("[{}]", field.length), escaped(field.meaning));
   }
   return out;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The documents behind the explorer's first view: tables, activity and jobs.
-#include <fmt/format.h>
 
+#include <format>
 #include <fstream>
 
 #include "tests/explorer/explorer_support.hpp"
@@ -14,14 +14,14 @@ namespace {
 class ExplorerContent : public testing::Test {
  protected:
   void add(std::string_view kind, char account, std::string_view rest) {
-    lines_.push_back(fmt::format(R"({{"kind":"{}","did":"did:plc:{}","witnessed_at":{},{}}})", kind,
+    lines_.push_back(std::format(R"({{"kind":"{}","did":"did:plc:{}","witnessed_at":{},{}}})", kind,
                                  std::string(24, account),
                                  1'783'000'000'000'000 + lines_.size() * 10'000'000, rest));
   }
   void post(std::string_view kind, char account, const std::string& key, std::string_view text) {
     add(kind, account,
-        fmt::format(R"("collection":"app.bsky.feed.post","rkey":"{}"{})", key,
-                    text.empty() ? "" : fmt::format(R"(,"record":{{"text":"{}"}})", text)));
+        std::format(R"("collection":"app.bsky.feed.post","rkey":"{}"{})", key,
+                    text.empty() ? "" : std::format(R"(,"record":{{"text":"{}"}})", text)));
   }
   void write() {
     const Format& format = *find_format("jss");
@@ -48,7 +48,7 @@ class ExplorerContent : public testing::Test {
       const Told page = get("table", parameters);
       EXPECT_EQ(page.status, 200) << page.text;
       for (std::size_t i = 0; i < page.size("/rows"); ++i) {
-        out += page.at(fmt::format("/rows/{}/text", i)) + ';';
+        out += page.at(std::format("/rows/{}/text", i)) + ';';
       }
       if (page.at("/next/to") == "(nothing)") {
         return out;
@@ -93,7 +93,7 @@ TEST_F(ExplorerContent, APostIsFoundByItsUriOrItsKey) {
   post("create", 'a', "2", "deleted");
   post("update", 'a', "1", "edited");
   for (int i = 0; i < 200; ++i) {
-    post("create", 'b', std::to_string(i), fmt::format("other {}", i));
+    post("create", 'b', std::to_string(i), std::format("other {}", i));
   }
   post("delete", 'a', "2", "");
   write();

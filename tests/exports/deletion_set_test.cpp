@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
+#include <format>
+
 #include "exports/dataset/deletion_set.hpp"
 
-#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "model/deletion_keys.hpp"
@@ -15,14 +16,14 @@ TEST(DeletionSet, StaysWithinItsMemoryAndEndsEachRowOnce) {
   constexpr std::uint64_t k_max_bytes = 256 << 10;
   for (const std::size_t accounts : {1U, 3001U}) {
     const auto uri = [&](std::size_t record) {
-      return fmt::format("at://did:plc:{}/a.b.c/{}", record % accounts, record);
+      return std::format("at://did:plc:{}/a.b.c/{}", record % accounts, record);
     };
     std::vector<int> ended(k_records);
     int rounds = 0;
     for (std::optional<std::uint64_t> start = 0; start; ++rounds) {
       DeletionSet set(false, *start, k_max_bytes);
       for (std::size_t account = 0; account < accounts; ++account) {
-        set.add(fmt::format("{}at://did:plc:{}", model::k_reset_key, account), 2);
+        set.add(std::format("{}at://did:plc:{}", model::k_reset_key, account), 2);
       }
       for (std::size_t record = 0; record < k_records; record += 3) {
         set.add(uri(record), 3);

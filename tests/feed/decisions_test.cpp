@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The two tables of `varve feed`, and its note.
-#include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <format>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "database/drivers/database.hpp"
 #include "feed/faults.hpp"
 #include "feed/note.hpp"
@@ -84,13 +84,13 @@ std::string combined_text(ArchiveOrigin origin, const Settings& found, const Ask
   }
   const Settings& out = combined->settings;
   const auto is_warning = [](const std::string& text) { return text.starts_with("warning"); };
-  return fmt::format(
-      "{}{} {}h{} {}{}{}", out.keep.age ? fmt::format("{}h", *out.keep.age / hours(1)) : "all",
-      out.keep.bytes ? fmt::format("/{}", *out.keep.bytes) : "", out.compact_every / hours(1),
-      out.index ? " index" : "",
-      out.collections.is_all ? "*" : fmt::to_string(fmt::join(out.collections.names, ",")),
-      out.lists_accounts ? " listed" : "",
-      std::ranges::any_of(combined->messages, is_warning) ? " warning" : "");
+  return std::format("{}{} {}h{} {}{}{}",
+                     out.keep.age ? std::format("{}h", *out.keep.age / hours(1)) : "all",
+                     out.keep.bytes ? std::format("/{}", *out.keep.bytes) : "",
+                     out.compact_every / hours(1), out.index ? " index" : "",
+                     out.collections.is_all ? "*" : base::join(out.collections.names, ","),
+                     out.lists_accounts ? " listed" : "",
+                     std::ranges::any_of(combined->messages, is_warning) ? " warning" : "");
 }
 
 TEST(FeedSettings, ShrinkOnlyByAnOption) {
@@ -180,7 +180,7 @@ TEST(FeedNote, ShowsEveryFlippedBitAndCut) {
 TEST(FeedNote, OfALaterReleaseIsNotReplaced) {
   const std::string start = R"({"schema":"varve.feed-note/2")";
   const auto parsed = parse_note(
-      fmt::format("{},\"checksum\":\"{:016x}\"}}\n", start, base::xxh3_64(base::as_bytes(start))));
+      std::format("{},\"checksum\":\"{:016x}\"}}\n", start, base::xxh3_64(base::as_bytes(start))));
   ASSERT_FALSE(parsed);
   EXPECT_EQ(parsed.error().code, ErrorCode::unsupported);
 }

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tests/life/life_plan.hpp"
 
-#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
+#include <format>
+#include <print>
 
 #include "exports/export_parquet.hpp"
 #include "tests/from_environment.hpp"
@@ -78,12 +79,12 @@ class LifeSeries {
     std::string exceptions;
     for (const auto& [event, count] : tally_) {
       if (event.starts_with(k_limit_prefix) || event.starts_with(k_known_failure_prefix)) {
-        exceptions += fmt::format("{}: {}, first in seed {}\n", event, count, first_seeds_[event]);
+        exceptions += std::format("{}: {}, first in seed {}\n", event, count, first_seeds_[event]);
       } else if (!event.contains(" during ")) {
-        events += fmt::format("{} {}; ", event, count);
+        events += std::format("{} {}; ", event, count);
       }
     }
-    fmt::print("{}\n{}{} steps, {} damages, {} failing seeds\n", events, exceptions,
+    std::print("{}\n{}{} steps, {} damages, {} failing seeds\n", events, exceptions,
                tally_["steps"], tally_["damages"], failures_);
   }
 
@@ -122,7 +123,7 @@ class LifeSeries {
     };
     Story shortest = shorten(plan_, replay(plan_, life.story, options), options, shows_it).story;
     shortest.shows = {event};
-    fmt::print("{}", replay(plan_, shortest, options_).story.text());
+    std::print("{}", replay(plan_, shortest, options_).story.text());
   }
 
   const LifePlan& plan_;

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tests/life/story.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
+#include <format>
 #include <sstream>
 #include <stdexcept>
 #include <utility>
 
+#include "base/format.hpp"
 #include "tests/damage/field_path.hpp"
 
 namespace varve::test {
@@ -28,8 +27,8 @@ std::pair<std::string, std::string> split_once(const std::string& text,
 }
 
 std::string story_line(const std::string& head, const StepOutcomes& outcomes) {
-  return fmt::format("{}{}{}\n", head, outcomes.empty() ? "" : k_outcomes_mark,
-                     fmt::join(outcomes, k_outcome_separator));
+  return std::format("{}{}{}\n", head, outcomes.empty() ? "" : k_outcomes_mark,
+                     base::join(outcomes, k_outcome_separator));
 }
 
 StepOutcomes parse_outcomes(std::string text) {
@@ -71,13 +70,13 @@ std::string Story::text() const {
   for (const std::string& comment : comments) {
     out += comment + '\n';
   }
-  out += fmt::format("life {}\nseed {}\noperator {}\n{}", life, seed,
+  out += std::format("life {}\nseed {}\noperator {}\n{}", life, seed,
                      uses_repair ? "repair" : "verify", is_scripted ? "scripted\n" : "");
   for (const std::string& event : shows) {
     out += "shows " + event + '\n';
   }
   for (const StoryStep& step : steps) {
-    out += story_line(fmt::format("{} {}", step.source, step.name), step.outcomes);
+    out += story_line(std::format("{} {}", step.source, step.name), step.outcomes);
   }
   return out + story_line("finish", finish);
 }

@@ -2,8 +2,7 @@
 // Random operations of each format, as lines that append takes.
 #pragma once
 
-#include <fmt/format.h>
-
+#include <format>
 #include <random>
 #include <string>
 #include <vector>
@@ -29,20 +28,20 @@ inline std::string kladde_line(Random& random) {
   const std::string text = "{\"$bytes\":\"" + base::to_base64(base::as_bytes(bytes)) + "\"}";
   switch (below(random, 8)) {
     case 0:
-      return fmt::format(R"({{"op":"free","id":{}}})", id());
+      return std::format(R"({{"op":"free","id":{}}})", id());
     case 1:
-      return fmt::format(R"({{"op":"resize","id":{},"size":{}}})", id(), offset());
+      return std::format(R"({{"op":"resize","id":{},"size":{}}})", id(), offset());
     case 2:
-      return fmt::format(R"({{"op":"splice","id":{},"offset":{},"old_len":{},"bytes":{}}})", id(),
+      return std::format(R"({{"op":"splice","id":{},"offset":{},"old_len":{},"bytes":{}}})", id(),
                          offset(), below(random, 900), text);
     case 3:
     case 4:
-      return fmt::format(
+      return std::format(
           R"({{"op":"{}","src":{},"src_offset":{},"len":{},"dst":{},"dst_offset":{}}})",
           below(random, 2) == 0 ? "copy" : "move", id(), offset(), below(random, 4000), id(),
           offset());
     default:
-      return fmt::format(R"({{"op":"write","id":{},"offset":{},"bytes":{}}})", id(), offset(),
+      return std::format(R"({{"op":"write","id":{},"offset":{},"bytes":{}}})", id(), offset(),
                          text);
   }
 }
@@ -52,10 +51,10 @@ inline std::string jss_line(Random& random, std::uint64_t number) {
   const char* kind = k_kinds[below(random, 3)];
   std::string record;
   if (kind != k_kinds[2]) {
-    record = fmt::format(R"(,"cid":"","record":{{"text":"{}"}})",
+    record = std::format(R"(,"cid":"","record":{{"text":"{}"}})",
                          std::string(below(random, 200), static_cast<char>('a' + number % 26)));
   }
-  return fmt::format(
+  return std::format(
       R"({{"witnessed_at":{},"kind":"{}","did":"did:plc:{}","collection":"a.b.c","rkey":"{}",)"
       R"("rev":"r{}"{}}})",
       1000 + number, kind, below(random, 5), below(random, 12), number, record);

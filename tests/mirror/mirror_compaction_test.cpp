@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Mirrors of an archive that is compacted before or while they are made.
-#include <fmt/format.h>
 
 #include <atomic>
+#include <format>
 #include <functional>
 
 #include "jss/read/snapshot_plan.hpp"
@@ -200,7 +200,7 @@ TEST_F(MirrorTest, ADownloadFromBeforeACompactionIsNotTakenForTheSegment) {
   write_file(work / (name + ".part"), before);
   std::string state = "varve-parts 1 " + std::to_string(before.size()) + " 1048576 \"" +
                       jss::checksum_text(base::u64le(before.data() + 4)) + "\"\n";
-  state += fmt::format("{:010}\n", before.size());
+  state += std::format("{:010}\n", before.size());
   write_file(work / (name + ".state"), state);
   ASSERT_TRUE(jss::compact(io::posix_file_system(), archive_.string()));
   ASSERT_NE(read_file(archive_ / name), before);

@@ -6,7 +6,9 @@
 // The variables are those of month_test.cpp.
 #include <gtest/gtest.h>
 
+#include <format>
 #include <numeric>
+#include <print>
 #include <set>
 
 #include "jss/read/scan_events.hpp"
@@ -110,7 +112,7 @@ class BackfillMonth final : public SimulatedNetwork {
     options.threads = 1;
     options.notify = [this](const std::string& message) {
       if (month_setting("VARVE_RECORD_LOG", 0) != 0) {
-        fmt::print("{:.3f}: {}\n", static_cast<double>(now() - k_month_start_us) / k_day, message);
+        std::print("{:.3f}: {}\n", static_cast<double>(now() - k_month_start_us) / k_day, message);
       }
       for (const char* part :
            {"can continue the backfill", "starting over", "fetched the history"}) {
@@ -135,7 +137,7 @@ class BackfillMonth final : public SimulatedNetwork {
   void write_list() {
     std::string text;
     for (const std::size_t account : listed_) {
-      text += fmt::format("did:plc:u{}\n", account);
+      text += std::format("did:plc:u{}\n", account);
     }
     const auto file = disk.open_file("/dids", io::OpenMode::create).value();
     EXPECT_TRUE(file->truncate(0) && file->write_at(base::as_bytes(text), 0));
@@ -223,9 +225,9 @@ class BackfillMonth final : public SimulatedNetwork {
     for (const std::size_t account : listed_) {
       Repository expected;
       for (const std::size_t index : live_[account]) {
-        expected[fmt::format("k{}", truth_[index].path)] = index;
+        expected[std::format("k{}", truth_[index].path)] = index;
       }
-      EXPECT_EQ(recorded[fmt::format("did:plc:u{}", account)], expected)
+      EXPECT_EQ(recorded[std::format("did:plc:u{}", account)], expected)
           << "account " << account << " on day " << (now() - k_month_start_us) / k_day;
       ++seen["repositories checked"];
     }
@@ -245,7 +247,7 @@ TEST(RecordMonth, BackfillsAndAddedAccountsEqualTheTrueRepositories) {
   std::map<std::string, std::uint64_t> seen;
   for (std::uint64_t seed = first;
        seed < first + month_setting("VARVE_RECORD_SEEDS", 3) && !HasFailure(); ++seed) {
-    SCOPED_TRACE(fmt::format("seed {}", seed));
+    SCOPED_TRACE(std::format("seed {}", seed));
     BackfillMonth month(seed);
     month.run();
     for (const auto& [what, count] : month.seen) {
@@ -256,7 +258,7 @@ TEST(RecordMonth, BackfillsAndAddedAccountsEqualTheTrueRepositories) {
        {"kills", "switches", "can continue the backfill", "starting over", "fetched the history",
         "restated rows", "accounts added", "accounts added again", "repositories checked"}) {
     EXPECT_GT(seen[what], 0U) << what;
-    fmt::print("{}: {}\n", what, seen[what]);
+    std::print("{}: {}\n", what, seen[what]);
   }
 }
 

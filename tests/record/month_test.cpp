@@ -6,7 +6,9 @@
 // the streams.
 #include <gtest/gtest.h>
 
+#include <format>
 #include <map>
+#include <print>
 #include <set>
 
 #include "jss/commands/set_aside.hpp"
@@ -100,7 +102,7 @@ class Month final : public SimulatedNetwork {
     out.threads = 1;
     out.notify = [this](const std::string& message) {
       if (month_setting("VARVE_RECORD_LOG", 0) != 0) {
-        fmt::print("{:.3f}: {}\n", static_cast<double>(now() - k_month_start_us) / k_day, message);
+        std::print("{:.3f}: {}\n", static_cast<double>(now() - k_month_start_us) / k_day, message);
       }
       for (const char* part :
            {"has sent no event", "segment expires", "server answered", "may be unfinished"}) {
@@ -253,7 +255,7 @@ class Month final : public SimulatedNetwork {
         continue;
       }
       const auto& records = repositories_[event.account];
-      const auto found = records.find(fmt::format("k{}", event.path));
+      const auto found = records.find(std::format("k{}", event.path));
       if (const auto next = event.superseded_by) {
         EXPECT_FALSE(found != records.end() && !truth_[*next].has_record() && is_due(*next))
             << "record " << event.path << " is live, although event " << *next << " deleted it";
@@ -262,7 +264,7 @@ class Month final : public SimulatedNetwork {
       // The archive may end in the middle of a resync.
       const bool is_excused =
           (is_drifting(event.account) && event.account == last_account_) ||
-          std::ranges::count(incomplete, fmt::format("did:plc:u{}", event.account),
+          std::ranges::count(incomplete, std::format("did:plc:u{}", event.account),
                              &jss::IncompleteAccount::did) != 0;
       if (is_due(index) && event.time_us > now() - k_month_keep_us + k_hour && !is_excused) {
         EXPECT_TRUE(found != records.end() && found->second >= index)
@@ -312,7 +314,7 @@ class Month final : public SimulatedNetwork {
       yesterday_.clear();
       return;
     }
-    SCOPED_TRACE(fmt::format("day {}", (now() - k_month_start_us) / k_day));
+    SCOPED_TRACE(std::format("day {}", (now() - k_month_start_us) / k_day));
     const auto directory = disk.open_directory("/feed").value();
     std::map<std::size_t, Copies> copies = read_archive(*directory);
     const std::vector<model::Gap> gaps = jss::read_gaps(*directory).value();
@@ -382,7 +384,7 @@ TEST(RecordMonth, NeedsNoPersonAndLosesOnlyWhatNoHostHad) {
   std::map<std::string, std::uint64_t> seen;
   for (std::uint64_t seed = first;
        seed < first + month_setting("VARVE_RECORD_SEEDS", 1) && !HasFailure(); ++seed) {
-    SCOPED_TRACE(fmt::format("seed {}", seed));
+    SCOPED_TRACE(std::format("seed {}", seed));
     Month month(seed, true);
     month.run();
     for (const auto& [what, count] : month.seen) {
@@ -394,7 +396,7 @@ TEST(RecordMonth, NeedsNoPersonAndLosesOnlyWhatNoHostHad) {
         "crashes", "gaps", "deletions checked", "segment expires", "has sent no event",
         "server answered", "may be unfinished", "dropped replays", "resynced records checked"}) {
     EXPECT_GT(seen[what], 0U) << what;
-    fmt::print("{}: {}\n", what, seen[what]);
+    std::print("{}: {}\n", what, seen[what]);
   }
 }
 
@@ -402,7 +404,7 @@ TEST(RecordMonth, NeedsNoPersonAndLosesOnlyWhatNoHostHad) {
 // before the window. 104: a crash puts an event that is rejected at the seq of the last row.
 TEST(RecordMonth, RareReorderingsRepeatNothing) {
   for (const std::uint64_t seed : {74U, 77U, 104U}) {
-    SCOPED_TRACE(fmt::format("seed {}", seed));
+    SCOPED_TRACE(std::format("seed {}", seed));
     Month(seed, false).run();
   }
 }

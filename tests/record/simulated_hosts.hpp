@@ -2,12 +2,12 @@
 // A network of events, and Jetstream servers that each see it with their own seqs and clock.
 #pragma once
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cstdlib>
 #include <deque>
+#include <format>
 #include <map>
+#include <print>
 #include <random>
 #include <string>
 #include <vector>
@@ -64,17 +64,17 @@ inline std::string tid_of(std::int64_t time_us) {
 inline std::string members_of(const TrueEvent& event, std::size_t index, const std::string& rev,
                               bool with_cid) {
   if (!event.is_commit()) {
-    return fmt::format(R"("time":"{}",{})", index,
+    return std::format(R"("time":"{}",{})", index,
                        event.kind == TrueEvent::Kind::identity
                            ? R"("handle":"someone.example.org")"
                            : R"("active":false,"status":"deleted")");
   }
   constexpr std::array k_operations{"create", "update", "delete"};
   std::string text =
-      fmt::format(R"("operation":"{}","collection":"org.example.post","rkey":"k{}","rev":"{}")",
+      std::format(R"("operation":"{}","collection":"org.example.post","rkey":"k{}","rev":"{}")",
                   k_operations.at(static_cast<std::size_t>(event.kind)), event.path, rev);
   if (event.has_record()) {
-    text += fmt::format(R"(,"record":{{"n":{}{}}})", index,
+    text += std::format(R"(,"record":{{"n":{}{}}})", index,
                         event.oddity == TrueEvent::Oddity::fraction ? ".5" : "");
   }
   return text + (with_cid && event.oddity == TrueEvent::Oddity::wrong_cid ? R"(,"cid":"b")" : "");
@@ -204,23 +204,23 @@ class SimulatedHost {
     // Only TIDs show that a record is old.
     const std::size_t commit = row.resync_rev.value_or(row.index);
     const std::string rev =
-        downloaded_.empty() ? fmt::format("{:013}", commit)
+        downloaded_.empty() ? std::format("{:013}", commit)
                             : tid_of(truth_[commit].time_us + static_cast<std::int64_t>(commit));
-    const std::string members = row.is_sync ? fmt::format(R"("rev":"{}")", rev)
+    const std::string members = row.is_sync ? std::format(R"("rev":"{}")", rev)
                                             : members_of(event, row.index, rev, with_cid);
     const char* const kind = row.is_sync                               ? "sync"
                              : event.is_commit()                       ? "commit"
                              : event.kind == TrueEvent::Kind::identity ? "identity"
                                                                        : "account";
-    const std::string did = fmt::format(R"("did":"did:plc:u{}")", event.account);
-    const std::string body = fmt::format(R"("{}":{{{}}})", kind, members);
+    const std::string did = std::format(R"("did":"did:plc:u{}")", event.account);
+    const std::string body = std::format(R"("{}":{{{}}})", kind, members);
     if (version == Version::legacy) {
-      return fmt::format(R"({{{},"time_us":{},"kind":"{}",{}}})", did, log[at].time_us, kind, body);
+      return std::format(R"({{{},"time_us":{},"kind":"{}",{}}})", did, log[at].time_us, kind, body);
     }
     std::string time;
     base::append_rfc3339(time, log[at].time_us);
     std::erase(time, '"');
-    return fmt::format(R"({{"$type":"message","payload":{{"$type":"network.bsky.jetstream.)"
+    return std::format(R"({{"$type":"message","payload":{{"$type":"network.bsky.jetstream.)"
                        R"(subscribeEvents#{}",{},"seq":{},"time":"{}",{}}}}})",
                        kind, did, first_seq + at, time,
                        event.is_commit() && !row.is_sync ? members : body);
@@ -309,7 +309,7 @@ class SimulatedStream final : public MessageStream {
       out.entries.push_back({out.bytes.size(), text.size()});
       out.bytes += text;
       if (std::getenv("VARVE_RECORD_EVENTS") != nullptr) {
-        fmt::print("{}\n", text);
+        std::print("{}\n", text);
       }
     };
     if (!host_.is_up() || host_.boots != boot_ || host_.trouble == Trouble::proxy || has_jumped_) {
@@ -329,7 +329,7 @@ class SimulatedStream final : public MessageStream {
     }
     while (host_.trouble != Trouble::stall && at_ < host_.log.size() && out.entries.size() < most) {
       if (target_.contains("dids=") &&
-          !target_.contains(fmt::format("u{}&", host_.account_at(at_)))) {
+          !target_.contains(std::format("u{}&", host_.account_at(at_)))) {
         ++at_;
         continue;
       }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Damaged and odd archives give the same rows and verdict as a directory, from a server and from a
 // bucket. A stream gives those rows, or ends with an error.
-#include <fmt/format.h>
 
 #include <algorithm>
+#include <format>
 
 #include "explorer/services/context.hpp"
 #include "http/answers.hpp"
@@ -186,7 +186,7 @@ class OddArchives : public ::testing::TestWithParam<OddCase> {
     all[2].request.strict = true;
     all[3].request.predicate.seq_first = 45;
     all[3].request.predicate.seq_last = 105;
-    all.push_back({fmt::format("--since={}", k_time + 50), {}});
+    all.push_back({std::format("--since={}", k_time + 50), {}});
     all.back().request.predicate.since_us = k_time + 50;
     return all;
   }
@@ -247,7 +247,7 @@ class OddArchives : public ::testing::TestWithParam<OddCase> {
       EXPECT_TRUE(may_fail && service.error().code == ErrorCode::damaged) << service.error().text();
       return;
     }
-    FakeClient client(**service, v2, fmt::format("cursor={}", all.front()), all.size());
+    FakeClient client(**service, v2, std::format("cursor={}", all.front()), all.size());
     client.socket.wait_for(all.size());
     client.socket.leave();
     client.join();
@@ -283,8 +283,8 @@ class OddArchives : public ::testing::TestWithParam<OddCase> {
     for (const auto& entry : std::filesystem::directory_iterator(path, absent)) {
       const std::string key = *prefix + entry.path().filename().string();
       xml += entry.is_directory()
-                 ? fmt::format("<CommonPrefixes><Prefix>{}/</Prefix></CommonPrefixes>", key)
-                 : fmt::format("<Contents><Key>{}</Key><Size>{}</Size></Contents>", key,
+                 ? std::format("<CommonPrefixes><Prefix>{}/</Prefix></CommonPrefixes>", key)
+                 : std::format("<Contents><Key>{}</Key><Size>{}</Size></Contents>", key,
                                entry.file_size());
     }
     answer.body.emplace_back("<ListBucketResult>" + xml + "</ListBucketResult>");

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Stores and scans. Every call that reads lets go of the interpreter's lock. It has a view to
 // itself, so that several may run at once, and each sees what was written before it.
-#include <fmt/format.h>
 
 #include <atomic>
 #include <chrono>
 #include <memory>
 
+#include "base/format.hpp"
 #include "bindings/python/requests.hpp"
 #include "bindings/python/scans/exporting.hpp"
 #include "bindings/python/scans/sql.hpp"
@@ -228,7 +228,7 @@ void expand_structs(const Schema& schema, std::vector<std::string>& columns) {
       for (const Field& field : schema.fields) {
         known += (known.empty() ? "" : ", ") + field.name;
       }
-      refuse("column", fmt::format("unknown column '{}' (available: {})", name, known));
+      refuse("column", base::format("unknown column '{}' (available: {})", name, known));
     }
   }
   columns = std::move(expanded);

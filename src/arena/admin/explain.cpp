@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `explain`: every byte of the store's files, field by field.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstring>
@@ -8,6 +7,7 @@
 #include "arena/admin/explain_checkpoint.hpp"
 #include "arena/codec/fields.hpp"
 #include "arena/commands/view.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 
 #include "arena/read/findings.hpp"
@@ -34,8 +34,8 @@ std::string payload_words(const PayloadContext& payloads, base::ByteSpan payload
         return "HMS-TXN-3, malformed";
       }
       std::string out =
-          fmt::format("HMS-TXN-{}, {} mutation(s):", view.what == PayloadClass::txn2 ? 2 : 3,
-                      scratch.mutations.size());
+          base::format("HMS-TXN-{}, {} mutation(s):", view.what == PayloadClass::txn2 ? 2 : 3,
+                       scratch.mutations.size());
       for (std::size_t i = 0; i < std::min<std::size_t>(scratch.mutations.size(), 4); ++i) {
         out += ' ';
         out += to_text(scratch.mutations[i].kind);
@@ -46,7 +46,7 @@ std::string payload_words(const PayloadContext& payloads, base::ByteSpan payload
     case PayloadClass::encrypted:
       return "encrypted: nonce of 12 bytes, ciphertext, tag of 16 bytes";
     case PayloadClass::refused:
-      return fmt::format("{}: {}", view.fault->word, view.fault->what);
+      return base::format("{}: {}", view.fault->word, view.fault->what);
     case PayloadClass::opaque:
       break;
   }
@@ -153,7 +153,7 @@ class Explainer : public ScratchHandler {
     rows_.fields(fields, offset, bytes, 1, std::endian::little,
                  [](const FieldSpec& spec, ExplainRow& row) {
                    if (spec.type == FieldType::opaque) {
-                     row.value = fmt::format("{} bytes", row.length);
+                     row.value = base::format("{} bytes", row.length);
                      row.sort = Class::payload;
                    }
                  });
@@ -173,7 +173,7 @@ class Explainer : public ScratchHandler {
       const FrameHeader& header = (*frame)->header;
       out.push_back(
           {ByteMark::Kind::stale, (*frame)->offset, header.frame_bytes(),
-           fmt::format("frame, seq {}, payload of {} bytes", header.seq, header.raw_len)});
+           base::format("frame, seq {}, payload of {} bytes", header.seq, header.raw_len)});
       begin = (*frame)->offset + header.frame_bytes();
     }
     return out;

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/admin/salvaged_places.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -10,6 +8,7 @@
 #include "arena/codec/generation_name.hpp"
 #include "arena/log/record_index.hpp"
 #include "base/assert.hpp"
+#include "base/format.hpp"
 #include "io/publish.hpp"
 #include "model/consequences.hpp"
 #include "model/effect.hpp"
@@ -150,10 +149,10 @@ void SalvagedPlaces::state_consequences(SalvageReport& report) const {
   const std::uint64_t exact = consumers_.size() - doubtful.size();
   if (!doubtful.empty()) {
     std::string message =
-        fmt::format("the position of {} is in doubt, so {} repeats up to {}",
-                    doubtful.size() == 1 ? "consumer " + *doubtful.front().as_text()
-                                         : model::count_of(doubtful.size(), "consumer"),
-                    doubtful.size() == 1 ? "it" : "each", model::count_of(most, "record"));
+        base::format("the position of {} is in doubt, so {} repeats up to {}",
+                     doubtful.size() == 1 ? "consumer " + *doubtful.front().as_text()
+                                          : model::count_of(doubtful.size(), "consumer"),
+                     doubtful.size() == 1 ? "it" : "each", model::count_of(most, "record"));
     model::add_consequence(report,
                            model::consequence_of("records_repeat", model::Bound::at_most, most,
                                                  std::move(message), std::move(doubtful)));
@@ -162,8 +161,8 @@ void SalvagedPlaces::state_consequences(SalvageReport& report) const {
     model::add_consequence(
         report, model::consequence_of(
                     "consumers_stay", model::Bound::exact, exact,
-                    fmt::format("each {}consumer keeps its position among the surviving records",
-                                most != 0 ? "other " : "")));
+                    base::format("each {}consumer keeps its position among the surviving records",
+                                 most != 0 ? "other " : "")));
   }
 }
 

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/codec/manifest.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <charconv>
 
 #include "arena/codec/json_text.hpp"
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
@@ -81,7 +80,7 @@ Result<Manifest> parse_manifest(std::string_view text, const std::optional<Geome
     return bad_manifest("format.json is not an object with magic, version and segment_size");
   }
   if (magic != k_manifest_magic) {
-    return bad_manifest(fmt::format("format.json names the magic \"{}\"", magic));
+    return bad_manifest(base::format("format.json names the magic \"{}\"", magic));
   }
   if (*version > k_newest_version) {
     auto error =
@@ -92,7 +91,7 @@ Result<Manifest> parse_manifest(std::string_view text, const std::optional<Geome
   }
   std::optional<Geometry> rule = geometry_of(static_cast<std::uint32_t>(*version));
   if (!rule) {
-    return bad_manifest(fmt::format("format.json names the version {}", *version));
+    return bad_manifest(base::format("format.json names the version {}", *version));
   }
   if (geometry && geometry->version == *version) {
     rule = geometry;
@@ -108,8 +107,8 @@ Result<Manifest> parse_manifest(std::string_view text, const std::optional<Geome
 }
 
 std::string manifest_text(const Manifest& manifest) {
-  return fmt::format("{{\n  \"magic\": \"{}\",\n  \"version\": {},\n  \"segment_size\": {}\n}}",
-                     k_manifest_magic, manifest.version, manifest.segment_size);
+  return base::format("{{\n  \"magic\": \"{}\",\n  \"version\": {},\n  \"segment_size\": {}\n}}",
+                      k_manifest_magic, manifest.version, manifest.segment_size);
 }
 
 Result<StoreSchema> parse_schema(std::string_view text) {
@@ -180,7 +179,7 @@ std::string schema_text(const StoreSchema& schema) {
     base::append_json_text(out, text);
     return out;
   };
-  return fmt::format(
+  return base::format(
       "{{\n  \"version\": {},\n  \"dimensions\": {},\n  \"text_encoder\": {},\n"
       "  \"vector_encoder\": {},\n  \"metric\": {},\n  \"encrypted\": {},\n"
       "  \"meaning_enabled\": {},\n  \"embedding_space\": {}\n}}",
@@ -189,7 +188,7 @@ std::string schema_text(const StoreSchema& schema) {
 }
 
 std::string sidecar_text(std::string_view content) {
-  return fmt::format("{:08x}\n", base::crc32(base::as_bytes(content)));
+  return base::format("{:08x}\n", base::crc32(base::as_bytes(content)));
 }
 
 std::optional<std::uint32_t> parse_sidecar(std::string_view text) {
@@ -228,6 +227,6 @@ bool valid_generation_name(std::string_view name) {
   return name.starts_with(k_generation_prefix) && std::all_of(name.begin(), name.end(), plain);
 }
 
-std::string segment_name(std::uint32_t number) { return fmt::format("seg_{}.bin", number); }
+std::string segment_name(std::uint32_t number) { return base::format("seg_{}.bin", number); }
 
 }  // namespace varve::arena

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `get`: a record by its number, its frame index or its place, or what the state holds under an id.
-#include <fmt/format.h>
 
 #include <algorithm>
 
@@ -12,6 +11,7 @@
 #include "arena/read/findings.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/state/state_rows.hpp"
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 #include "engine/function_sink.hpp"
 #include "engine/get.hpp"
@@ -56,10 +56,10 @@ void warn_if_not_a_number(std::uint64_t index, const StoreMap& map, FindingSink&
   if (is_a_log && map.first_number() != 0) {
     findings.add(model::warning_finding(
         "key-is-frame", "",
-        fmt::format("the key {0} counts from the first kept record, so it means record {1}; for "
-                    "record {0}, use --number {0} or the key {2}{0}",
-                    index, map.first_number() + std::min(index, UINT64_MAX - map.first_number()),
-                    k_number_key)));
+        base::format("the key {0} counts from the first kept record, so it means record {1}; for "
+                     "record {0}, use --number {0} or the key {2}{0}",
+                     index, map.first_number() + std::min(index, UINT64_MAX - map.first_number()),
+                     k_number_key)));
   }
 }
 
@@ -181,7 +181,7 @@ Result<GetResult> ArenaView::get_by_number(const std::string& digits, const Rend
   VARVE_TRY(scan_log(request, sink, checked));
   if (sink.rows().empty()) {
     return blame_damage(fail(ErrorCode::invalid_argument, reasons::k_not_found,
-                             fmt::format("record {} was not found", *number), map_.path),
+                             base::format("record {} was not found", *number), map_.path),
                         checked.verdict());
   }
   return GetResult{std::move(sink.rows().front()),

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/commands/row_maker.hpp"
 
-#include <fmt/format.h>
-
 #include "arena/log/record_index.hpp"
 #include "arena/read/findings.hpp"
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 #include "engine/row_batcher.hpp"
 
@@ -44,10 +43,10 @@ void report_unfiltered(std::uint64_t payloads, const StoreMap& map, ScanSummary&
   summary.verdict = worse(summary.verdict, Verdict::unknown);
   findings.add(
       error_finding("filter-incomplete", map.live_prefix,
-                    fmt::format("the id filter left out {} payload(s) that are encrypted, "
-                                "malformed or of an unknown form; "
-                                "read without the filter, or supply the key of an encrypted store",
-                                payloads),
+                    base::format("the id filter left out {} payload(s) that are encrypted, "
+                                 "malformed or of an unknown form; "
+                                 "read without the filter, or supply the key of an encrypted store",
+                                 payloads),
                     Verdict::unknown));
 }
 

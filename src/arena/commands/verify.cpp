@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `verify`: every frame, the ends, what stands behind them, and the payloads where store.json says
 // what they must be.
-#include <fmt/format.h>
 
 #include <array>
 #include <utility>
@@ -16,6 +15,7 @@
 #include "arena/read/prove_run.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "arena/write/write_back.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "engine/receipt_work.hpp"
 #include "engine/verdict_sink.hpp"
@@ -232,8 +232,8 @@ class Verifier : public ScratchHandler {
     if (count(PayloadClass::encrypted) > 0) {
       findings_->add(
           note_finding("encrypted", map.live_prefix,
-                       fmt::format("{} payloads are encrypted; only their frames are verified",
-                                   count(PayloadClass::encrypted))));
+                       base::format("{} payloads are encrypted; only their frames are verified",
+                                    count(PayloadClass::encrypted))));
     }
   }
 
@@ -392,8 +392,9 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
   if (map_.start.ordinal != 0) {
     findings.add(note_finding(
         "dropped-records", map_.arena_prefix + std::string(k_first_record_name),
-        fmt::format("the counts include {} record(s) that were dropped lazily and are still stored",
-                    map_.start.ordinal)));
+        base::format(
+            "the counts include {} record(s) that were dropped lazily and are still stored",
+            map_.start.ordinal)));
   }
   VARVE_TRY(note_sidecars(map_, findings));
   for (Finding& finding : check_engine_files(map_, options_.options.contains("exit-codes"))) {

@@ -2,13 +2,12 @@
 // Opening, and `info`.
 #include "arena/commands/view.hpp"
 
-#include <fmt/format.h>
-
 #include "arena/log/consumer_place.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/warm/key_trial.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "engine/verdict_sink.hpp"
 #include "model/options.hpp"
@@ -68,16 +67,16 @@ namespace {
 std::string tail_words(const HeaderSummary& last) {
   switch (last.end.kind) {
     case UnitKind::marker:
-      return fmt::format("end marker at {}", last.end.offset);
+      return base::format("end marker at {}", last.end.offset);
     case UnitKind::zero_header:
-      return last.frames == 0 ? "empty" : fmt::format("zeros from offset {}", last.end.offset);
+      return last.frames == 0 ? "empty" : base::format("zeros from offset {}", last.end.offset);
     case UnitKind::short_end:
       return "segment full";
     case UnitKind::frame:
     case UnitKind::invalid:
       break;
   }
-  return fmt::format("bad header at {}, reason {}", last.end.offset, last.end.fault.word);
+  return base::format("bad header at {}, reason {}", last.end.offset, last.end.fault.word);
 }
 
 Json schema_json(const StoreSchema& schema) {

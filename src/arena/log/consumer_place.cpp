@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/log/consumer_place.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 
@@ -11,6 +9,7 @@
 #include "arena/log/position.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/walker.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "base/shell_word.hpp"
 #include "engine/files/pinning_view.hpp"
@@ -27,10 +26,10 @@ std::unexpected<Error> unusable_place(const PlaceFile& file, const std::string& 
                                       std::string_view why) {
   return fail(
       ErrorCode::damaged, k_consumer_place,
-      fmt::format("consumer {0} cannot continue, because {1}; if the log itself is damaged, "
-                  "run `varve repair {2}` first, and otherwise run `varve recover "
-                  "--rewind-consumer={0} {2}` to continue at the log's first record",
-                  file.name, why, base::shell_word(path)),
+      base::format("consumer {0} cannot continue, because {1}; if the log itself is damaged, "
+                   "run `varve repair {2}` first, and otherwise run `varve recover "
+                   "--rewind-consumer={0} {2}` to continue at the log's first record",
+                   file.name, why, base::shell_word(path)),
       io::join(path, file.path()));
 }
 
@@ -68,9 +67,9 @@ Result<UnitCheck> unit_of_record(const NumberedLog& log, std::uint64_t number) {
 Result<void> require_readable(const PlaceFile& file, const std::string& path) {
   if (file.failure && file.failure->system_errno == EACCES) {  // a rewind would not help
     return fail(ErrorCode::damaged, k_consumer_place,
-                fmt::format("this user may not read the place of consumer {}; give the log's "
-                            "writer and the consumer read and write access to that file",
-                            file.name),
+                base::format("this user may not read the place of consumer {}; give the log's "
+                             "writer and the consumer read and write access to that file",
+                             file.name),
                 io::join(path, file.path()));
   }
   return file.failure ? unusable_place(file, path, "of this error: " + file.failure->text())
@@ -128,7 +127,7 @@ Result<WriteReport> rewind_consumer(const StoreMap& map, const std::string& name
   WriteReport report;
   report.dry_run = dry_run;
   report.actions.push_back(
-      {file.path(), fmt::format("rewind to record {}", map.first_number()), 0, 0});
+      {file.path(), base::format("rewind to record {}", map.first_number()), 0, 0});
   const NumberedLog log = NumberedLog::of(map);
   if (const std::uint64_t count = records_from(log, log.first_number); count != 0) {
     model::add_consequence(
@@ -191,8 +190,8 @@ Result<WriteReport> remove_consumer(const StoreMap& map, const std::string& name
         report.detail,
         model::consequence_of(
             "records_not_taken", place ? model::Bound::exact : model::Bound::at_most, count,
-            fmt::format("the log no longer keeps {}{} that the consumer has not taken",
-                        place ? "" : "up to ", model::count_of(count, "record"))));
+            base::format("the log no longer keeps {}{} that the consumer has not taken",
+                         place ? "" : "up to ", model::count_of(count, "record"))));
   }
   if (!dry_run) {
     VARVE_ASSIGN(const auto locked, lock_place(*map.arena, name, PlaceUse::remove));
@@ -274,8 +273,8 @@ Result<Place> judge_place(const PlaceFile& file, const NumberedLog& log) {
   const std::uint64_t number = file.number_in(log.generation);
   if (number < std::min(file.fence->floor, log.first_number)) {
     return unusable_place(file, log.path,
-                          fmt::format("records before {} were removed before it had taken them",
-                                      std::min(file.fence->floor, log.first_number)));
+                          base::format("records before {} were removed before it had taken them",
+                                       std::min(file.fence->floor, log.first_number)));
   }
   if (number <= log.first_number) {
     return Place{log.first_number};
@@ -290,7 +289,7 @@ Result<Place> judge_place(const PlaceFile& file, const NumberedLog& log) {
   }
   if (before.kind != UnitKind::frame) {
     return unusable_place(file, log.path,
-                          fmt::format("the log ends before its place, record {}", number));
+                          base::format("the log ends before its place, record {}", number));
   }
   if (expected != 0 && expected != before.header.crc32) {
     return unusable_place(file, log.path, k_other_history);
@@ -373,7 +372,7 @@ Result<std::vector<WriteReport::Action>> fence_before_recovery(const StoreMap& m
     ++fence.serial;
     fence.is_void = fence.is_void || !has_lost;
     actions.push_back({file.path(),
-                       has_lost ? fmt::format("limit the place to record {}", limit)
+                       has_lost ? base::format("limit the place to record {}", limit)
                                 : "void the place, which is past the end",
                        0, 0});
     VARVE_TRY(dry_run ? Result<void>() : write_fence(*map.arena, file.name, fence));

@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/log/position.hpp"
 
-#include <fmt/format.h>
-
 #include <charconv>
 
 #include "arena/read/log_frames.hpp"
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 
 namespace varve::arena {
 
-std::string Position::text() const { return fmt::format("{:016x}@{}", generation, offset); }
+std::string Position::text() const { return base::format("{:016x}@{}", generation, offset); }
 
 std::optional<Position> Position::parse(std::string_view text) {
   const std::size_t at = text.find('@');
@@ -41,9 +40,9 @@ Result<LogPlace> place_of(Position position, std::string_view generation, const 
                           const std::string& path) {
   if (position.generation != generation_id(generation)) {
     return fail(ErrorCode::invalid_argument, reasons::k_stale_position,
-                fmt::format("position {} does not belong to the live generation {}: the log was "
-                            "compacted or trimmed since; restart from its first record",
-                            position.text(), generation),
+                base::format("position {} does not belong to the live generation {}: the log was "
+                             "compacted or trimmed since; restart from its first record",
+                             position.text(), generation),
                 path);
   }
   const std::uint64_t segment = position.offset / geometry.segment_bytes;

@@ -4,8 +4,6 @@
 // own, and at the end of a segment.
 #include "arena/log/record_index.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -18,6 +16,7 @@
 #include "base/assert.hpp"
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 
 namespace varve::arena {
@@ -405,15 +404,15 @@ std::optional<std::uint64_t> ordinal_at(const StoreMap& map, LogPlace place) {
 }
 
 void tell_next_record(Error& damage, std::uint64_t number) {
-  damage.message += fmt::format("; see `varve repair`; the log continues at record {}", number);
+  damage.message += base::format("; see `varve repair`; the log continues at record {}", number);
 }
 
 std::unexpected<Error> number_dropped(std::uint64_t number, std::uint64_t first,
                                       const std::string& path) {
   auto error = fail(ErrorCode::invalid_argument, "number-dropped",
-                    fmt::format("record {} was dropped, or a compaction or salvage renumbered the "
-                                "log; its first record is now {}",
-                                number, first),
+                    base::format("record {} was dropped, or a compaction or salvage renumbered the "
+                                 "log; its first record is now {}",
+                                 number, first),
                     path);
   error.error().expected = Number::decimal(first);
   error.error().actual = Number::decimal(number);
@@ -424,7 +423,7 @@ std::unexpected<Error> number_ahead(std::uint64_t number, std::uint64_t end,
                                     const std::string& path) {
   auto error =
       fail(ErrorCode::invalid_argument, reasons::k_number_ahead,
-           fmt::format("the log has no record {}: the next one to be appended is {}", number, end),
+           base::format("the log has no record {}: the next one to be appended is {}", number, end),
            path);
   if (number != end) {
     error.error().expected = Number::decimal(end);

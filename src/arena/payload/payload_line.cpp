@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/payload/payload_line.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <optional>
@@ -10,6 +8,7 @@
 #include "arena/codec/json_text.hpp"
 #include "arena/payload/engine_rules.hpp"
 #include "arena/payload/integral_values.hpp"
+#include "base/format.hpp"
 #include "base/integral_number.hpp"
 #include "base/json/json_path.hpp"
 #include "base/text_coding.hpp"
@@ -42,8 +41,8 @@ Result<void> each_member(std::string_view text, Take take) {
     return taken;
   }
   if (reader.is_too_deep()) {
-    return bad_line(fmt::format("the JSON is nested too deeply at byte {}; the limit is {} levels",
-                                reader.position(), JsonReader::k_max_depth));
+    return bad_line(base::format("the JSON is nested too deeply at byte {}; the limit is {} levels",
+                                 reader.position(), JsonReader::k_max_depth));
   }
   if (!whole || !reader.at_end()) {
     return bad_line("not a JSON object, or malformed at byte " + std::to_string(reader.position()));
@@ -91,7 +90,7 @@ std::string refusal_text(const PayloadView& view, const PayloadRules& rules) {
   const std::span<const Mutation> mutations = scratch.mutations;
   for (std::size_t i = 0; by_engine && i < mutations.size(); ++i) {
     if (engine_fault(mutations.subspan(i, 1), form, rules) != nullptr) {
-      return fmt::format("mutations[{}].{}: {}", i, to_text(mutations[i].kind), fault.what);
+      return base::format("mutations[{}].{}: {}", i, to_text(mutations[i].kind), fault.what);
     }
   }
   // An offset in binary records names no field, but the same mutations in JSON break the same rule.

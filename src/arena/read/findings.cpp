@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/read/findings.hpp"
 
-#include <fmt/format.h>
-
 #include "arena/log/losses.hpp"
 #include "arena/payload/engine_rules.hpp"
+#include "base/format.hpp"
 #include "model/beyond_salvage.hpp"
 #include "model/lost_records.hpp"
 
@@ -105,7 +104,7 @@ std::optional<Finding> committed_end_finding(const SegmentContext& segment, std:
   finding.expected =
       Number::decimal(segment.map.geometry.global_offset(committed.segment, committed.offset));
   finding.actual = Number::decimal(segment.global(end));
-  finding.message = fmt::format(
+  finding.message = base::format(
       "the log ends before the offset in {}: durable records were lost, or the store was copied "
       "while it was written; run `varve repair`",
       committed == segment.map.committed_end ? k_committed_end_name : k_first_record_name);
@@ -149,7 +148,7 @@ Finding behind_finding(const SegmentContext& segment, const BehindEnd& behind) {
     finding.unit = "frame";
     // In a bare log, no crash leaves frames there once the next segment has begun.
     const bool may_be_batch = segment.is_final() || !segment.map.store_is_arena;
-    finding.message = fmt::format(
+    finding.message = base::format(
         "a valid frame follows the end of the log (bytes {} to {} are not zero): a damaged header "
         "hides records{}; `varve repair` shows how to keep them",
         behind.first_nonzero, behind.last_nonzero,
@@ -184,13 +183,13 @@ Finding payload_finding(const SegmentContext& segment, std::uint64_t frame_offse
   finding.unit = "payload";
   finding.index = index;
   if (finding.code == k_engine_refuses) {
-    finding.message = fmt::format(
+    finding.message = base::format(
         "the record is intact, but the engine refuses a store with {}; replace or delete what it "
         "stores, then run `varve compact`",
         fault.what);
     return model::beyond_salvage(std::move(finding));
   }
-  finding.message = fmt::format("{} (byte {} of the payload)", fault.what, fault.offset);
+  finding.message = base::format("{} (byte {} of the payload)", fault.what, fault.offset);
   return finding;
 }
 
@@ -198,28 +197,28 @@ std::string damage_text(const Damage& damage) {
   const std::string_view word = damage.at.fault.word;
   switch (damage.kind) {
     case Damage::Kind::torn:
-      return fmt::format(
+      return base::format(
           "torn tail, reason {}: the last append is incomplete or unverifiable; the "
           "format's own engine opens the store without it",
           word);
     case Damage::Kind::committed:
-      return fmt::format(
+      return base::format(
           "a committed frame fails its {} check; the intact {} at byte {} shows that this is not a "
           "torn tail",
           word, damage.proof->kind == UnitKind::marker ? "end marker" : "frame",
           damage.proof->offset);
     case Damage::Kind::earlier:
-      return fmt::format("bad frame in a segment that is not the last (corrupt-frame), reason {}",
-                         word);
+      return base::format("bad frame in a segment that is not the last (corrupt-frame), reason {}",
+                          word);
     case Damage::Kind::in_progress:
       return "an append was in progress here while the bytes were read; the log is read up to this "
              "point";
     case Damage::Kind::limit:
-      return fmt::format(
+      return base::format(
           "a frame of {} bytes exceeds the memory limit and was not checked; raise --max-memory",
           damage.at.header.raw_len);
     case Damage::Kind::undecided:
-      return fmt::format(
+      return base::format(
           "bad frame, reason {}; it may have been committed, but the search for the next valid "
           "frame exceeded its work limit",
           word);

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // map_store(): the checks that make a StoreMap, in the order of section 7.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
@@ -10,6 +9,7 @@
 #include "arena/read/side_files.hpp"
 #include "arena/read/store_around.hpp"
 #include "arena/read/store_map.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "engine/files/inner_swap.hpp"
 #include "engine/files/pinning_view.hpp"
@@ -350,10 +350,10 @@ class Mapper {
     if (!manifest_bad_) {
       map_.add(model::warning_finding(
           "manifest-missing", file,
-          fmt::format("there is no manifest, and the lengths of the segments fit only newer "
-                      "versions; the arena is read as version {} and cannot be written to{}",
-                      map_.geometry.version,
-                      map_.store_is_arena ? " until `varve repair` rebuilds it" : "")));
+          base::format("there is no manifest, and the lengths of the segments fit only newer "
+                       "versions; the arena is read as version {} and cannot be written to{}",
+                       map_.geometry.version,
+                       map_.store_is_arena ? " until `varve repair` rebuilds it" : "")));
     }
   }
 

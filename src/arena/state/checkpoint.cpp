@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/state/checkpoint.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -10,6 +8,7 @@
 #include "arena/payload/value_rules.hpp"
 #include "arena/state/checkpoint_parts.hpp"
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 #include "base/reasons.hpp"
 
@@ -244,8 +243,8 @@ class CheckpointDocuments {
     const SlotTerms terms = std::exchange(terms_[slot.number], {});
     std::string json = "{";
     if (checkpoint_.has_positions()) {
-      json += fmt::format(R"("{}":{{"version":{},"offsets":[0{}],"data":[)", k_positions_key,
-                          whole_document ? PositionFacts::k_whole_document : 1, terms.offsets);
+      json += base::format(R"("{}":{{"version":{},"offsets":[0{}],"data":[)", k_positions_key,
+                           whole_document ? PositionFacts::k_whole_document : 1, terms.offsets);
       for (const char byte : terms.positions) {
         json += json.back() == '[' ? "" : ",";
         base::append_integer(json, unsigned{static_cast<unsigned char>(byte)});
@@ -288,7 +287,7 @@ class CheckpointDocuments {
     if (const char* broken_rule = chunk_fault(facts, false, rules_)) {
       reader.fail_at(begin, broken_rule);
     }
-    json += fmt::format(
+    json += base::format(
         R"(,"start_byte":{},"end_byte":{},"vector":{{"dim":{},"indices":[]}},"embedding":null,)"
         R"("terms":{},"word_count":{},"stemmed":{}{},"vector_state":"lexical"}})",
         facts.begin, facts.end, word(k_dimensions_word),

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/state/snapshot.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <set>
 #include <utility>
 
 #include "arena/codec/json_text.hpp"
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 
 namespace varve::arena {
@@ -357,8 +356,8 @@ Result<std::optional<std::string>> document_inline(std::string_view document_id,
     if (text->size() != end - start) {
       return fail(
           ErrorCode::unsupported, "document-text-missing",
-          fmt::format("document {}: the text supplied for chunk {} has {} bytes instead of {}",
-                      document_id, id, text->size(), end - start));
+          base::format("document {}: the text supplied for chunk {} has {} bytes instead of {}",
+                       document_id, id, text->size(), end - start));
     }
     base::append_json_text(texts[i], *text);
     token = texts[i];

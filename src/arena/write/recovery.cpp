@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/write/recovery.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "arena/read/log_walk.hpp"

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/write/write_back.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <memory>
@@ -10,6 +8,7 @@
 
 #include "arena/log/losses.hpp"
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/text_coding.hpp"
 #include "engine/files/aside.hpp"
 #include "io/publish.hpp"
@@ -54,7 +53,7 @@ const SegmentFile& final_segment(const StoreMap& map) { return map.segments.back
 
 std::string saved_name(const StoreMap& map, const SegmentFile& segment, const Range& range,
                        std::uint64_t hash) {
-  return fmt::format("{}-{}-{}-{:016x}", map.live_name, segment.name, range.begin, hash);
+  return base::format("{}-{}-{}-{:016x}", map.live_name, segment.name, range.begin, hash);
 }
 
 std::string_view aside_directory(const StoreMap& map) {
@@ -100,11 +99,11 @@ Result<void> allow_cut(const StoreMap& map, const SegmentImage& image, WriteBack
       loss == TailLoss::before_committed_end || (loss != TailLoss::none && would_cut)) {
     auto error =
         fail(ErrorCode::damaged, "corrupt-committed",
-             fmt::format("the record here is damaged or missing, although {} shows that it "
-                         "was durable; run `{}`",
-                         loss == TailLoss::before_committed_end ? k_committed_end_name
-                                                                : k_first_record_name,
-                         model::repair_command(map.path)),
+             base::format("the record here is damaged or missing, although {} shows that it "
+                          "was durable; run `{}`",
+                          loss == TailLoss::before_committed_end ? k_committed_end_name
+                                                                 : k_first_record_name,
+                          model::repair_command(map.path)),
              image.file().path());
     error.error().offset = tail.end;
     return error;
@@ -153,7 +152,7 @@ Result<void> renew_spare_manifest(const StoreMap& map, io::Environment& environm
       std::ignore = map.live->remove_file(name);  // usually there is none
       continue;
     }
-    const std::string staging = io::staging_name(environment, fmt::format(".{}.", name));
+    const std::string staging = io::staging_name(environment, base::format(".{}.", name));
     VARVE_ASSIGN(auto staged, io::StagedFile::create(*map.live, staging));
     VARVE_TRY(io::take_after(staged.file(), *map.arena, name, io::MadeFor::reading));
     VARVE_TRY(staged.file().write_at(base::as_bytes(*text), 0));

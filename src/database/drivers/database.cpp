@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/drivers/database.hpp"
 
-#include <fmt/format.h>
-
 #include <utility>
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/json_writer.hpp"
 #include "encoders/column_traits.hpp"
@@ -76,7 +75,7 @@ Failure failure_of(const Error& error) {
 
 void blame_trigger(Error& error, std::string_view trigger) {
   error.reason = k_broken_trigger;
-  error.message = fmt::format(
+  error.message = base::format(
       "the trigger {} is broken: {}; correct or drop it, and the tables catch up from the archive",
       trigger, error.message);
 }

@@ -1,27 +1,25 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/drivers/foreign_keys.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 
 namespace varve::database {
 
 std::string ForeignKey::target() const {
-  return fmt::format("{} ({}) for {} ({})", parent, fmt::join(parent_columns, ", "), child,
-                     fmt::join(child_columns, ", "));
+  return base::format("{} ({}) for {} ({})", parent, base::join(parent_columns, ", "), child,
+                      base::join(child_columns, ", "));
 }
 
 std::string ForeignKey::value_of(std::string_view alias,
                                  const std::vector<std::string>& columns) const {
   std::vector<std::string> values;
   for (const std::string& column : columns) {
-    const std::string value = fmt::format("{}.{}", alias, base::in_quotes(column));
+    const std::string value = base::format("{}.{}", alias, base::in_quotes(column));
     // A cast would keep SQLite from using the index.
-    values.push_back(is_text ? value : fmt::format("cast({} as text)", value));
+    values.push_back(is_text ? value : base::format("cast({} as text)", value));
   }
-  return fmt::to_string(fmt::join(values, " || ', ' || "));
+  return base::join(values, " || ', ' || ");
 }
 
 Result<std::vector<ForeignKey>> read_foreign_keys(Database& database) {

@@ -11,7 +11,6 @@
 // transaction. So every two seconds the exporter cleans the session, leaves it and takes one again.
 // An exporter that gets the lock in that moment finds its owner waiting, and gives way. If both
 // ever proceed, SqlDialect::row_version fails the commit of the one that is out of date.
-#include <fmt/format.h>
 #include <poll.h>
 
 #include <algorithm>
@@ -28,6 +27,7 @@
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 #include "base/words.hpp"
@@ -202,8 +202,8 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
       return copy(base::in_quotes(table.name), table, rows);
     }
     VARVE_TRY(use_staged(table, rows,
-                         fmt::format("insert into {} as t ({}) select *",
-                                     base::in_quotes(table.name), table.column_list()),
+                         base::format("insert into {} as t ({}) select *",
+                                      base::in_quotes(table.name), table.column_list()),
                          conflict.differs, conflict.clause));
     return {};
   }
@@ -214,24 +214,24 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
                            const std::string& start, const std::string& differs,
                            const std::string& end) {
     const std::string staging =
-        fmt::format("pg_temp.varve_{:x}", base::xxh3_64(base::as_bytes(table.name)));
+        base::format("pg_temp.varve_{:x}", base::xxh3_64(base::as_bytes(table.name)));
     std::string columns;
     for (const SqlColumn& column : table.columns) {
-      columns += fmt::format("{}{} {}", columns.empty() ? "" : ", ", base::in_quotes(column.name),
-                             dialect().type(column.type));
+      columns += base::format("{}{} {}", columns.empty() ? "" : ", ", base::in_quotes(column.name),
+                              dialect().type(column.type));
     }
     VARVE_TRY(
-        run(fmt::format("create temporary table if not exists {} ({})", staging, columns), {}));
+        run(base::format("create temporary table if not exists {} ({})", staging, columns), {}));
     VARVE_TRY(copy(staging, table, rows));
     // A scalar subquery always uses the key's index. A join might scan the table for each batch.
     const std::string filter =
         differs.empty()
             ? ""
-            : fmt::format("where (select {0} from {1} t where t.{2} = excluded.{2}) is not false",
-                          differs, base::in_quotes(table.name), table.columns[0].name);
-    VARVE_ASSIGN(Texts found, run(fmt::format("with staged as (delete from {} returning *) "
-                                              "{} from staged excluded {} {}",
-                                              staging, start, filter, end),
+            : base::format("where (select {0} from {1} t where t.{2} = excluded.{2}) is not false",
+                           differs, base::in_quotes(table.name), table.columns[0].name);
+    VARVE_ASSIGN(Texts found, run(base::format("with staged as (delete from {} returning *) "
+                                               "{} from staged excluded {} {}",
+                                               staging, start, filter, end),
                                   {}));
     // Nothing vacuums a temporary table, and truncating it each time would bloat the catalogue.
     constexpr std::size_t k_max_dead_rows = 10'000;
@@ -291,7 +291,7 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
 
   // Behind a pooler they end with the transaction, so they reach no other client.
   Result<void> apply_settings() {
-    VARVE_TRY(send(fmt::format(k_apply_settings, is_pooled_), {}));
+    VARVE_TRY(send(base::format(k_apply_settings, is_pooled_), {}));
     return {};
   }
 
@@ -311,8 +311,8 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
   }
 
   static std::string lock_call(std::string_view function) {
-    return fmt::format("select {}(hashtext('varve'), hashtext(current_schema || '.' || $1))",
-                       function);
+    return base::format("select {}(hashtext('varve'), hashtext(current_schema || '.' || $1))",
+                        function);
   }
 
   std::unexpected<Error> other_exporter(const char* reason) const {
@@ -397,8 +397,9 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
   Result<void> copy(const std::string& target, const SqlTable& table,
                     std::span<const SqlRow> rows) {
     if (!copying_) {
-      VARVE_TRY(run(
-          fmt::format("copy {} ({}) from stdin (format binary)", target, table.column_list()), {}));
+      VARVE_TRY(
+          run(base::format("copy {} ({}) from stdin (format binary)", target, table.column_list()),
+              {}));
       copying_ = true;
       VARVE_TRY(put(k_copy_start));
     }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/drivers/postgres_catalog.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cctype>
 #include <utility>
+
+#include "base/format.hpp"
 
 namespace varve::database {
 
@@ -139,8 +139,8 @@ Result<std::optional<MissingParent>> PostgresViolation::find_missing_parent(
   }
   VARVE_ASSIGN(
       const auto found,
-      database.run(fmt::format("select 1 from {} p where {} = $1 limit 1", key->quoted_parent,
-                               key->value_of("p", key->parent_columns)),
+      database.run(base::format("select 1 from {} p where {} = $1 limit 1", key->quoted_parent,
+                                key->value_of("p", key->parent_columns)),
                    {parent.key}));
   return found.empty() ? std::optional(parent) : std::nullopt;
 }

@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/drivers/postgres_locks.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <thread>
 #include <vector>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 
@@ -36,11 +34,11 @@ class RelationLocker {
         relations.push_back(base::in_quotes(base::in_quotes(name), '\'') + "::regclass");
       }
     }
-    others_locks_ = fmt::format(
+    others_locks_ = base::format(
         "from pg_locks where granted and relation in ({}) and pid is distinct from "
         "pg_backend_pid() "
         "and database = (select oid from pg_database where datname = current_database())",
-        fmt::join(relations, ", "));
+        base::join(relations, ", "));
   }
 
   Result<void> run() {
@@ -64,7 +62,7 @@ class RelationLocker {
   Result<bool> lock_all() {
     for (const std::string& table : tables_) {
       VARVE_TRY(database_.run(
-          fmt::format("lock table {} in share update exclusive mode", base::in_quotes(table))));
+          base::format("lock table {} in share update exclusive mode", base::in_quotes(table))));
     }
     const auto began_at = Clock::now();
     VARVE_TRY(watch_users(began_at + k_max_watch_time));
@@ -103,11 +101,12 @@ class RelationLocker {
     if (row[1] == "t") {
       return row[0];
     }
-    auto refusal = fail(
-        ErrorCode::io, "view-owner",
-        fmt::format("the view {0} must change, but belongs to the role {1}; run `grant {1} to {2}`",
-                    view, row[0], row[2]),
-        "PostgreSQL");
+    auto refusal =
+        fail(ErrorCode::io, "view-owner",
+             base::format(
+                 "the view {0} must change, but belongs to the role {1}; run `grant {1} to {2}`",
+                 view, row[0], row[2]),
+             "PostgreSQL");
     refusal.error().system_errno = EACCES;
     return refusal;
   }
@@ -117,11 +116,12 @@ class RelationLocker {
     for (const std::string& view : views_) {
       // This changes nothing. `lock table` would also lock each table that the view reads.
       VARVE_ASSIGN(const std::string owner, owner_of(view));
-      statements.push_back(fmt::format("alter table {} owner to {}", base::in_quotes(view), owner));
+      statements.push_back(
+          base::format("alter table {} owner to {}", base::in_quotes(view), owner));
     }
     for (const std::string& table : tables_) {
       statements.push_back(
-          fmt::format("lock table {} in access exclusive mode", base::in_quotes(table)));
+          base::format("lock table {} in access exclusive mode", base::in_quotes(table)));
     }
     VARVE_ASSIGN(const auto usual, database_.run("show lock_timeout"));
     const std::string limit = "select set_config('lock_timeout', $1, true)";
@@ -139,15 +139,15 @@ class RelationLocker {
     const std::string only_lasting =
         lasting_.empty()
             ? ""
-            : fmt::format(" and virtualtransaction in ('{}')", fmt::join(lasting_, "', '"));
+            : base::format(" and virtualtransaction in ('{}')", base::join(lasting_, "', '"));
     VARVE_ASSIGN(
         const std::string users,
         describe_postgres_sessions(database_, "select pid " + others_locks_ + only_lasting, {}));
     return fail(ErrorCode::locked, "lock",
-                fmt::format("a change of {} {} {}; the tables fall behind meanwhile",
-                            fmt::join(tables_.empty() ? views_ : tables_, ", "),
-                            lasting_.empty() ? "gave way to" : "waits for the transaction of",
-                            users.empty() ? "another client" : users),
+                base::format("a change of {} {} {}; the tables fall behind meanwhile",
+                             base::join(tables_.empty() ? views_ : tables_, ", "),
+                             lasting_.empty() ? "gave way to" : "waits for the transaction of",
+                             users.empty() ? "another client" : users),
                 "PostgreSQL");
   }
 
@@ -172,17 +172,17 @@ Result<std::string> describe_postgres_sessions(Database& database, const std::st
                                                const Database::Texts& parameters) {
   VARVE_ASSIGN(
       const auto sessions,
-      database.query(fmt::format("select pid, concat_ws(', ', nullif(application_name, ''), "
-                                 "coalesce('role ' || usename, backend_type)) from "
-                                 "pg_stat_activity where pid in ({}) order by pid limit {}",
-                                 pids, k_max_named_sessions),
+      database.query(base::format("select pid, concat_ws(', ', nullif(application_name, ''), "
+                                  "coalesce('role ' || usename, backend_type)) from "
+                                  "pg_stat_activity where pid in ({}) order by pid limit {}",
+                                  pids, k_max_named_sessions),
                      parameters));
   std::vector<std::string> named;
   for (const Database::Texts& session : sessions) {
     named.push_back(session[1].empty() ? "process " + session[0]
-                                       : fmt::format("process {} ({})", session[0], session[1]));
+                                       : base::format("process {} ({})", session[0], session[1]));
   }
-  return fmt::to_string(fmt::join(named, " and "));
+  return base::join(named, " and ");
 }
 
 }  // namespace varve::database

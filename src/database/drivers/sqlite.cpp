@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include <fmt/format.h>
 #include <sqlite3.h>
 
 #include <algorithm>
@@ -13,6 +12,7 @@
 #include <utility>
 
 #include "base/allocated.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 #include "database/drivers/database.hpp"
@@ -105,7 +105,7 @@ class SqliteDatabase final : public Database {
     }
     // Not the database itself: closing any descriptor of it would release SQLite's locks.
     const std::string database = sqlite3_db_filename(opened, "main");
-    const std::string lock = fmt::format("{}-{}varve", database, prefix);
+    const std::string lock = base::format("{}-{}varve", database, prefix);
     const io::SplitPath place = io::split_path(database);
     const auto home = files.open_directory(place.parent);
     if (const auto made = files.open_file(lock, io::OpenMode::create_exclusive); made && home) {
@@ -168,8 +168,8 @@ class SqliteDatabase final : public Database {
 
   Result<void> insert(const SqlTable& table, std::span<const SqlRow> rows,
                       const SqlConflict& conflict) override {
-    std::string text = fmt::format("insert into {} as t ({}) values (?",
-                                   base::in_quotes(table.name), table.column_list());
+    std::string text = base::format("insert into {} as t ({}) values (?",
+                                    base::in_quotes(table.name), table.column_list());
     for (std::size_t i = 1; i < table.columns.size(); ++i) {
       text += ", ?";
     }

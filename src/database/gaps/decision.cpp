@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/gaps/decision.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 #include "database/gaps/decision_steps.hpp"
 #include "database/gaps/descriptions.hpp"
@@ -68,8 +67,8 @@ Result<void> decide_listed_gap(GapDecider& decider, const NewListedGap& met) {
 void GapDecider::report(const std::string& description, std::string_view remedy) {
   if (decision.ledger.list(description)) {
     decision.warnings.push_back(
-        fmt::format("{}; rows from before that may have missed a deletion or a takedown{}",
-                    description, remedy));
+        base::format("{}; rows from before that may have missed a deletion or a takedown{}",
+                     description, remedy));
   }
 }
 

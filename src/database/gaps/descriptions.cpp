@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/gaps/descriptions.hpp"
 
-#include <fmt/format.h>
-
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 
 namespace varve::database {
@@ -21,23 +20,23 @@ std::string described_range(const model::Gap& gap) {
       model::is_shown_number(gap.first.value_or(0)) && model::is_shown_number(gap.last.value_or(0));
   if (gap.first && gap.last && shows_numbers) {
     return gap.first == gap.last
-               ? fmt::format("record {} is missing", *gap.first)
-               : fmt::format("records {} to {} are missing", *gap.first, *gap.last);
+               ? base::format("record {} is missing", *gap.first)
+               : base::format("records {} to {} are missing", *gap.first, *gap.last);
   }
   if (gap.first && gap.last && model::is_shown_number(*gap.last - *gap.first)) {
     return gap.first == gap.last
                ? "1 record is missing"
-               : fmt::format("{} records are missing", *gap.last - *gap.first + 1);
+               : base::format("{} records are missing", *gap.last - *gap.first + 1);
   }
   std::string text = "records may be missing";
   if (!shows_numbers) {
     return text;
   }
   if (gap.first) {
-    return fmt::format("records from {} on may be missing", *gap.first);
+    return base::format("records from {} on may be missing", *gap.first);
   }
   if (gap.last) {
-    return fmt::format("records up to {} may be missing", *gap.last);
+    return base::format("records up to {} may be missing", *gap.last);
   }
   if (gap.since_us) {
     text += " from " + described_time(*gap.since_us);
@@ -77,23 +76,23 @@ std::string describe_break(const model::Continuity& how) {
 }
 
 std::string describe_lost_events(std::int64_t since_us) {
-  return fmt::format(
+  return base::format(
       "the events after {} are missing: the archive lost or removed them before they were read",
       described_time(since_us));
 }
 
 std::string describe_collection_pause(std::string_view collection, const MissedTime& pause) {
-  return fmt::format("the archive did not record {} for a time after {}", collection,
-                     described_time(pause.since_us));
+  return base::format("the archive did not record {} for a time after {}", collection,
+                      described_time(pause.since_us));
 }
 
 std::string describe_account_pause(const MissedTime& pause) {
-  return fmt::format("the archive recorded only some accounts from {} to {}",
-                     described_time(pause.since_us), described_time(pause.until_us));
+  return base::format("the archive recorded only some accounts from {} to {}",
+                      described_time(pause.since_us), described_time(pause.until_us));
 }
 
 std::string describe_damage(const Finding& finding) {
-  return fmt::format("{} is unreadable at offset {}", finding.file, finding.offset);
+  return base::format("{} is unreadable at offset {}", finding.file, finding.offset);
 }
 
 }  // namespace varve::database

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/gaps/gaps.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 #include "base/whole_number.hpp"
 #include "base/words.hpp"
@@ -22,7 +21,7 @@ constexpr std::array<std::string_view, 3> k_gap_states{"unknown", "missed", "kep
 // gap without any bound has only its cause, of which one word is kept: a hash.
 model::Gap stored_bounds(const model::LogGap& gap) {
   if (!gap.first && !gap.last && !gap.since_us && !gap.until_us) {
-    return {.cause = fmt::format("{:x}", base::xxh3_64(base::as_bytes(gap.cause)))};
+    return {.cause = base::format("{:x}", base::xxh3_64(base::as_bytes(gap.cause)))};
   }
   return gap.origin == model::GapOrigin::source
              ? model::Gap{gap.first, gap.last, gap.since_us, gap.until_us}
@@ -90,8 +89,8 @@ void KnownGaps::note(const model::LogGap& gap, GapState state) {
   const auto word = [](const auto& bound) { return bound ? std::to_string(*bound) : "-"; };
   const model::Gap bounds = stored_bounds(gap);
   const std::string key =
-      fmt::format("{} {} {} {}{}{}", word(bounds.first), word(bounds.last), word(bounds.since_us),
-                  word(bounds.until_us), bounds.cause.empty() ? "" : " ", bounds.cause);
+      base::format("{} {} {} {}{}{}", word(bounds.first), word(bounds.last), word(bounds.since_us),
+                   word(bounds.until_us), bounds.cause.empty() ? "" : " ", bounds.cause);
   entries_[key] = {bounds, state};
   changed_.insert(key);
 }
@@ -133,9 +132,9 @@ void KnownGaps::forget_states() {
 Result<std::int64_t> GapLedger::write() {
   for (const std::string& key : std::exchange(changed_, {})) {
     VARVE_TRY(database_.run(
-        fmt::format("insert into {} as t values ($1, $2) on conflict (bounds) do update "
-                    "set state = excluded.state where t.state <> excluded.state",
-                    layout_.own("varve_gap_bounds")),
+        base::format("insert into {} as t values ($1, $2) on conflict (bounds) do update "
+                     "set state = excluded.state where t.state <> excluded.state",
+                     layout_.own("varve_gap_bounds")),
         {key, std::string(k_gap_states.at(static_cast<std::size_t>(entries_[key].state)))}));
   }
   std::string now;
@@ -144,9 +143,9 @@ Result<std::int64_t> GapLedger::write() {
   std::string scratch;
   for (const std::string& description : std::exchange(descriptions_, {})) {
     VARVE_ASSIGN(const auto rows,
-                 database_.run(fmt::format("insert into {} values ($1, $2) on conflict do nothing "
-                                           "returning 1",
-                                           layout_.own("varve_gaps")),
+                 database_.run(base::format("insert into {} values ($1, $2) on conflict do nothing "
+                                            "returning 1",
+                                            layout_.own("varve_gaps")),
                                {now, std::string(stored_key(description, scratch))}));
     added += std::ssize(rows);
   }

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/gaps/lacking_histories.hpp"
 
-#include <fmt/format.h>
-
 #include <utility>
 
+#include "base/format.hpp"
 #include "database/gaps/descriptions.hpp"
 
 namespace varve::database {
@@ -14,8 +13,8 @@ Result<void> LackingHistories::read() {
     return {};
   }
   VARVE_ASSIGN(const auto found,
-               database_.run(fmt::format("select description from {} where description like '{}%'",
-                                         layout_.own("varve_gaps"), k_lacking_history)));
+               database_.run(base::format("select description from {} where description like '{}%'",
+                                          layout_.own("varve_gaps"), k_lacking_history)));
   listed_ = {found.begin(), found.end()};
   return {};
 }
@@ -41,7 +40,7 @@ Result<void> LackingHistories::write(GapLedger& ledger) {
   }
   for (const std::string& description : std::exchange(listed_, std::move(now))) {
     VARVE_TRY(database_.run(
-        fmt::format("delete from {} where description = $1", layout_.own("varve_gaps")),
+        base::format("delete from {} where description = $1", layout_.own("varve_gaps")),
         {description}));
   }
   return {};

@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/gaps/missed_times.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <sstream>
 #include <utility>
 
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 
 namespace varve::database {
@@ -57,7 +55,7 @@ std::set<std::uint64_t> read_hashes(const std::string& text) {
 }
 
 std::string hashes_text(const std::set<std::uint64_t>& hashes) {
-  return fmt::format("{}{}{}", hashes.size(), hashes.empty() ? "" : " ", fmt::join(hashes, " "));
+  return base::format("{}{}{}", hashes.size(), hashes.empty() ? "" : " ", base::join(hashes, " "));
 }
 
 }  // namespace
@@ -260,8 +258,8 @@ Result<void> MissedTimes::close(std::int64_t complete_since_us) {
     entries_.erase(description);
   }
   has_changed_ = true;
-  VARVE_TRY(database_.for_keys(fmt::format("delete from {} where description {}",
-                                           layout_.own("varve_gaps"), database_.dialect().is_key),
+  VARVE_TRY(database_.for_keys(base::format("delete from {} where description {}",
+                                            layout_.own("varve_gaps"), database_.dialect().is_key),
                                closed));
   return {};
 }
@@ -269,11 +267,11 @@ Result<void> MissedTimes::close(std::int64_t complete_since_us) {
 Result<void> MissedTimes::put(const char* table, const Entry& entry,
                               const std::string& description) {
   VARVE_TRY(database_.run(
-      fmt::format("insert into {} values (cast(cast($1 as text) as bigint), "
-                  "cast(cast($2 as text) as bigint), $3, $4, $5) on conflict (description) do "
-                  "update set until_us = excluded.until_us, records = excluded.records, "
-                  "resyncs = excluded.resyncs",
-                  layout_.own(table)),
+      base::format("insert into {} values (cast(cast($1 as text) as bigint), "
+                   "cast(cast($2 as text) as bigint), $3, $4, $5) on conflict (description) do "
+                   "update set until_us = excluded.until_us, records = excluded.records, "
+                   "resyncs = excluded.resyncs",
+                   layout_.own(table)),
       {std::to_string(entry.time.since_us), std::to_string(entry.time.until_us),
        hashes_text(entry.records), hashes_text(entry.resyncs), description}));
   return {};

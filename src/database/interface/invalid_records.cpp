@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/interface/invalid_records.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <utility>
+
+#include "base/format.hpp"
 
 namespace varve::database {
 
@@ -36,12 +35,12 @@ std::string InvalidTally::warning(std::string_view table, std::string_view noun)
   commonest.resize(std::min(commonest.size(), k_max_named_reasons));
   std::vector<std::string> named;
   for (const auto& [count, reason] : commonest) {
-    named.push_back(fmt::format("{} with `{:.200}`", -count, reason));
+    named.push_back(base::format("{} with `{:.200}`", -count, reason));
   }
-  return fmt::format(
+  return base::format(
       "{} of {} {} in {} {} invalid, and hidden from its view: {}; if they fit a version of the "
       "lexicon that this command lacks, add its directory with --also-valid",
-      invalid, records, noun, table, invalid == 1 ? "is" : "are", fmt::join(named, ", "));
+      invalid, records, noun, table, invalid == 1 ? "is" : "are", base::join(named, ", "));
 }
 
 void InvalidReport::add(const InvalidTallies& committed, Time now) {

@@ -3,13 +3,11 @@
 // event that made the account due. Such an event stores its time negated, so the latest goes first.
 #include "database/rows/author_table.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/whole_number.hpp"
 #include "database/drivers/foreign_keys.hpp"
@@ -53,7 +51,7 @@ std::int64_t AuthorTable::now_us() const {
 }
 
 std::string AuthorTable::with_keys(std::string_view statement) const {
-  return fmt::format("{} did {}", statement, database_.dialect().is_key);
+  return base::format("{} did {}", statement, database_.dialect().is_key);
 }
 
 Result<void> AuthorTable::open(AuthorSource* source, bool has_loaded) {
@@ -67,9 +65,9 @@ Result<void> AuthorTable::open(AuthorSource* source, bool has_loaded) {
       return {};
     }
     return exports::usage_error(
-        fmt::format("--app keeps handles in the table {}; give that record "
-                    "type another name with --table NAME={}",
-                    rival->name, rival->collection));
+        base::format("--app keeps handles in the table {}; give that record "
+                     "type another name with --table NAME={}",
+                     rival->name, rival->collection));
   }
   if (source == nullptr) {
     VARVE_ASSIGN(const bool has_checks, layout_.has_own(database_, k_author_checks_table));
@@ -90,13 +88,13 @@ Result<void> AuthorTable::open(AuthorSource* source, bool has_loaded) {
                                    "(due_us)"));
   exists_ = true;
   VARVE_ASSIGN(const auto deleted,
-               database_.run(fmt::format("select did from {} c where not exists (select 1 from {} "
-                                         "a where a.did = c.did)",
-                                         checks_, authors_)));
+               database_.run(base::format("select did from {} c where not exists (select 1 from {} "
+                                          "a where a.did = c.did)",
+                                          checks_, authors_)));
   changed_.insert(deleted.begin(), deleted.end());
   // Each start tries the unfinished lookups again.
   VARVE_TRY(database_.run(
-      fmt::format("update {} set due_us = 0 where attempts > 0 and due_us > 0", checks_)));
+      base::format("update {} set due_us = 0 where attempts > 0 and due_us > 0", checks_)));
   if (has_loaded || lacks_authors || lacks_checks) {
     return add_all();
   }
@@ -216,9 +214,9 @@ Result<void> AuthorTable::add_checks(const Database::Texts& dids) {
 // For those of the accounts that have a check.
 Result<void> AuthorTable::add_rows(const Database::Texts& dids) {
   VARVE_TRY(
-      change_each(with_keys(fmt::format("insert into {0} (did) select did from {1} c where "
-                                        "not exists (select 1 from {0} a where a.did = c.did) and",
-                                        authors_, checks_)),
+      change_each(with_keys(base::format("insert into {0} (did) select did from {1} c where "
+                                         "not exists (select 1 from {0} a where a.did = c.did) and",
+                                         authors_, checks_)),
                   dids));
   return {};
 }
@@ -252,14 +250,14 @@ Result<void> AuthorTable::remove_absent(const Database::Texts& dids) {
   std::vector<std::string> has_rows{"1 = 0"};
   for (const Table& table : layout_.tables) {
     if (makes_authors(table)) {
-      has_rows.push_back(fmt::format("exists (select 1 from {} t where t.did = c.did)",
-                                     base::in_quotes(table.name)));
+      has_rows.push_back(base::format("exists (select 1 from {} t where t.did = c.did)",
+                                      base::in_quotes(table.name)));
     }
   }
   const std::string remove =
-      with_keys(fmt::format("delete from {} as c where (not ({}) or "
-                            "exists (select 1 from {} a where a.did = c.did and a.hidden)) and",
-                            checks_, fmt::join(has_rows, " or "), layout_.own("accounts")));
+      with_keys(base::format("delete from {} as c where (not ({}) or "
+                             "exists (select 1 from {} a where a.did = c.did and a.hidden)) and",
+                             checks_, base::join(has_rows, " or "), layout_.own("accounts")));
   VARVE_ASSIGN(const auto absent, database_.for_keys(remove + " returning did", dids));
   VARVE_ASSIGN(const auto kept,
                change_each(with_keys("delete from " + authors_ + " where"), absent));
@@ -277,7 +275,7 @@ Result<void> AuthorTable::follow_changes() {
   Dids due = std::exchange(writers_, {});
   if (!due.empty()) {
     VARVE_ASSIGN(const auto fresh,
-                 database_.for_keys(with_keys(fmt::format(
+                 database_.for_keys(with_keys(base::format(
                                         "select did from {} where (due_us <= 0 or asked_us "
                                         "between {} and {}) and",
                                         checks_, time_us - k_author_fresh_time.count(), time_us)),
@@ -296,7 +294,7 @@ Result<void> AuthorTable::follow_changes() {
   VARVE_TRY(remove_absent(dids));
   VARVE_TRY(add_rows(dids));
   VARVE_TRY(database_.for_keys(
-      with_keys(fmt::format("update {} set due_us = {}, attempts = 0 where", checks_, -time_us)),
+      with_keys(base::format("update {} set due_us = {}, attempts = 0 where", checks_, -time_us)),
       Database::Texts(due.begin(), due.end())));
   next_due_us_ = 0;
   return {};
@@ -306,7 +304,7 @@ Result<void> AuthorTable::follow_changes() {
 Result<Database::Texts> AuthorTable::store(const AuthorAnswer& answer) {
   const auto run = [&](std::string_view statement, const Database::Texts& parameters) {
     return database_.run(
-        fmt::format(fmt::runtime(statement), authors_, database_.dialect().differs, checks_),
+        base::format_runtime(statement, authors_, database_.dialect().differs, checks_),
         parameters);
   };
   // A row without a check is one that remove_absent() has blanked since the lookup began.
@@ -335,9 +333,9 @@ Result<Database::Texts> AuthorTable::store(const AuthorAnswer& answer) {
       break;
   }
   return database_.run(
-      fmt::format("update {} set due_us = {}, attempts = 0 where did = $1 and asked_us = {} and "
-                  "attempts > 0",
-                  checks_, answer.asked_us + k_author_check_interval.count(), answer.asked_us),
+      base::format("update {} set due_us = {}, attempts = 0 where did = $1 and asked_us = {} and "
+                   "attempts > 0",
+                   checks_, answer.asked_us + k_author_check_interval.count(), answer.asked_us),
       {answer.did});
 }
 
@@ -349,11 +347,11 @@ Result<void> AuthorTable::ask_due() {
     return {};
   }
   VARVE_ASSIGN(const auto due,
-               database_.run(fmt::format("select did from {} where due_us <= {} order by due_us "
-                                         "limit {}",
-                                         checks_, due_us, capacity)));
+               database_.run(base::format("select did from {} where due_us <= {} order by due_us "
+                                          "limit {}",
+                                          checks_, due_us, capacity)));
   VARVE_TRY(remove_absent(due));  // the application may have deleted their rows
-  const std::string postpone = with_keys(fmt::format(
+  const std::string postpone = with_keys(base::format(
       "update {0} set asked_us = {1}, attempts = attempts + 1, due_us = {1} + cast({2} as bigint) "
       "* (1 << case when attempts < {3} then attempts else {3} end) where",
       checks_, time_us, k_first_author_pause.count(), k_max_author_pause_doublings));

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/rows/change_table.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/whole_number.hpp"
 
@@ -73,7 +72,7 @@ Result<bool> ChangeTable::open() {
     VARVE_TRY(database_.run("delete from " + layout_.own(k_change_notes_table)));
   }
   VARVE_ASSIGN(const auto rows,
-               database_.query(fmt::format(
+               database_.query(base::format(
                    "select (select max(id) from {0}), (select next_id from {1}), "
                    "(select live_since_us from {1}), (select 1 from {1} s, {2} p where s.cursor <> "
                    "p.cursor)",
@@ -137,8 +136,8 @@ Result<void> ChangeTable::add_rows(const std::string& table, const std::string& 
                                    ChangeAction action) {
   const std::string changes = layout_.own(k_changes_table);
   const std::string now =
-      fmt::format(fmt::runtime(database_.dialect().time_of), io::system_environment().now_us());
-  VARVE_TRY(database_.run(fmt::format(
+      base::format_runtime(database_.dialect().time_of, io::system_environment().now_us());
+  VARVE_TRY(database_.run(base::format(
       "insert into {} ({}) select {} + row_number() over (order by t.seq), {}, t.uri, t.did, '{}', "
       "1 = 0, {} from {}",
       changes, change_columns(layout_).column_list(), next_id_ - 1, base::in_quotes(table, '\''),
@@ -165,19 +164,20 @@ Result<void> ChangeTable::add_changed_conditions() {
     if (std::ranges::count(columns, reasons->name) == 0) {
       continue;  // the user has dropped it
     }
-    VARVE_TRY(add_rows(table.name,
-                       fmt::format("{} t where t.{} is not null and not exists (select 1 from {} a "
-                                   "where a.did = t.did and a.hidden)",
-                                   base::in_quotes(table.name), base::in_quotes(reasons->name),
-                                   layout_.own("accounts")),
-                       stored.hides ? ChangeAction::create : ChangeAction::remove));
+    VARVE_TRY(
+        add_rows(table.name,
+                 base::format("{} t where t.{} is not null and not exists (select 1 from {} a "
+                              "where a.did = t.did and a.hidden)",
+                              base::in_quotes(table.name), base::in_quotes(reasons->name),
+                              layout_.own("accounts")),
+                 stored.hides ? ChangeAction::create : ChangeAction::remove));
     VARVE_TRY(finish());  // the views may be committed before the rest of the start
   }
   return {};
 }
 
 Result<void> ChangeTable::finish() {
-  VARVE_TRY(database_.run(fmt::format(
+  VARVE_TRY(database_.run(base::format(
       "insert into {} values ({}, {}, (select cursor from {}), 1) on conflict (one) do update set "
       "next_id = excluded.next_id, live_since_us = excluded.live_since_us, cursor = "
       "excluded.cursor",
@@ -190,19 +190,19 @@ Result<void> ChangeTable::finish() {
 }
 
 Result<std::int64_t> ChangeTable::oldest_us() {
-  VARVE_ASSIGN(const auto times,
-               database_.run(
-                   fmt::format("select {} from {} order by id limit 1",
-                               fmt::format(fmt::runtime(database_.dialect().micros_of), "noted_at"),
-                               layout_.own(k_changes_table))));
+  VARVE_ASSIGN(
+      const auto times,
+      database_.run(base::format("select {} from {} order by id limit 1",
+                                 base::format_runtime(database_.dialect().micros_of, "noted_at"),
+                                 layout_.own(k_changes_table))));
   return times.empty() ? 0 : number_or(times.front(), 0);
 }
 
 Result<ChangeNotes> ChangeTable::notes_of(std::span<const std::string> uris) {
   VARVE_ASSIGN(const auto rows,
                database_.query_keys(
-                   fmt::format("select uri, note from {} where uri {}",
-                               layout_.own(k_change_notes_table), database_.dialect().is_key),
+                   base::format("select uri, note from {} where uri {}",
+                                layout_.own(k_change_notes_table), database_.dialect().is_key),
                    uris));
   ChangeNotes notes;
   for (const Database::Texts& row : rows) {
@@ -234,10 +234,10 @@ Result<void> ChangeTable::set_notes(const ChangeNotes& notes) {
 }
 
 Result<void> ChangeTable::remove_notes(std::span<const std::string> uris) {
-  VARVE_TRY(
-      database_.for_keys(fmt::format("delete from {} where uri {}",
-                                     layout_.own(k_change_notes_table), database_.dialect().is_key),
-                         uris));
+  VARVE_TRY(database_.for_keys(
+      base::format("delete from {} where uri {}", layout_.own(k_change_notes_table),
+                   database_.dialect().is_key),
+      uris));
   return {};
 }
 

@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/rows/change_watch.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <iterator>
 #include <tuple>
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/whole_number.hpp"
 #include "database/rows/writer.hpp"
@@ -81,7 +79,7 @@ Result<void> ChangeWatch::see_events(const PendingChanges& changes) {
 
 // As in DatabaseLayout::view_query(), without the account.
 std::string ChangeWatch::public_condition(const Table& table) const {
-  return fmt::format(
+  return base::format(
       "not exists (select 1 from {} r where r.uri = t.uri and r.action = 'delete'){}",
       layout_.own("varve_rejected"),
       table.validation.hides ? " and t." + base::in_quotes(table.validation.column) + " is null"
@@ -94,16 +92,16 @@ Result<void> ChangeWatch::read_states(const Table& table, std::span<const std::s
   for (const SqlColumn& column : table.columns) {
     if (with_values && column.field >= store::k_feed_keys) {
       // Only a null then reads as an empty text.
-      values += fmt::format(", '=' || cast(t.{} as text)", base::in_quotes(column.name));
+      values += base::format(", '=' || cast(t.{} as text)", base::in_quotes(column.name));
     }
   }
   VARVE_ASSIGN(
       Database::Rows rows,
       database_.query_keys(
-          fmt::format("select t.uri, (select 1 where {}), (select 1 from {} a where a.did "
-                      "= t.did and a.hidden), t.did, t.{}, t.seq{} from {} t where t.uri {}",
-                      public_condition(table), layout_.own("accounts"), base::in_quotes(table.cid),
-                      values, base::in_quotes(table.name), database_.dialect().is_key),
+          base::format("select t.uri, (select 1 where {}), (select 1 from {} a where a.did "
+                       "= t.did and a.hidden), t.did, t.{}, t.seq{} from {} t where t.uri {}",
+                       public_condition(table), layout_.own("accounts"), base::in_quotes(table.cid),
+                       values, base::in_quotes(table.name), database_.dialect().is_key),
           uris));
   for (Database::Texts& row : rows) {
     std::string joined;
@@ -123,8 +121,8 @@ Result<void> ChangeWatch::read_states(const Table& table, std::span<const std::s
 
 Result<std::set<std::string>> ChangeWatch::hidden_among(std::span<const std::string> dids) {
   VARVE_ASSIGN(const auto hidden,
-               database_.for_keys(fmt::format("select did from {} where did {} and hidden",
-                                              layout_.own("accounts"), database_.dialect().is_key),
+               database_.for_keys(base::format("select did from {} where did {} and hidden",
+                                               layout_.own("accounts"), database_.dialect().is_key),
                                   dids));
   return std::set(hidden.begin(), hidden.end());
 }
@@ -215,13 +213,13 @@ Result<Database::Rows> ChangeWatch::children_by(const ForeignKey& key,
                                                 std::span<const std::string> parents) {
   std::vector<std::string> equal;
   for (std::size_t at = 0; at < key.child_columns.size(); ++at) {
-    equal.push_back(fmt::format("c.{} = p.{}", base::in_quotes(key.child_columns[at]),
-                                base::in_quotes(key.parent_columns[at])));
+    equal.push_back(base::format("c.{} = p.{}", base::in_quotes(key.child_columns[at]),
+                                 base::in_quotes(key.parent_columns[at])));
   }
   return database_.query_keys(
-      fmt::format("select c.uri, p.uri from {} p join {} c on {} where p.uri {}", key.quoted_parent,
-                  base::in_quotes(key.child), fmt::join(equal, " and "),
-                  database_.dialect().is_key),
+      base::format("select c.uri, p.uri from {} p join {} c on {} where p.uri {}",
+                   key.quoted_parent, base::in_quotes(key.child), base::join(equal, " and "),
+                   database_.dialect().is_key),
       parents);
 }
 
@@ -282,8 +280,8 @@ Result<void> ChangeWatch::compare_rows(const Table& table, States& watched, Find
   VARVE_ASSIGN(const ChangeNotes notes, table_.notes_of(uris));
   VARVE_ASSIGN(
       const auto refused,
-      database_.for_keys(fmt::format("select uri from {} where uri {} and action = 'put'",
-                                     layout_.own("varve_rejected"), database_.dialect().is_key),
+      database_.for_keys(base::format("select uri from {} where uri {} and action = 'put'",
+                                      layout_.own("varve_rejected"), database_.dialect().is_key),
                          unstored));
   findings.refused = {refused.begin(), refused.end()};
   for (const auto& [uri, before] : watched) {
@@ -309,10 +307,10 @@ Result<void> ChangeWatch::compare_accounts(Findings& findings) {
     }
     VARVE_ASSIGN(const auto found,
                  database_.for_keys(
-                     fmt::format("select a.did from {} a where a.did {} and exists (select 1 from "
-                                 "{} t where t.did = a.did and {})",
-                                 layout_.own("accounts"), database_.dialect().is_key,
-                                 base::in_quotes(table.name), public_condition(table)),
+                     base::format("select a.did from {} a where a.did {} and exists (select 1 from "
+                                  "{} t where t.did = a.did and {})",
+                                  layout_.own("accounts"), database_.dialect().is_key,
+                                  base::in_quotes(table.name), public_condition(table)),
                      dids));
     with_rows.insert(found.begin(), found.end());
   }

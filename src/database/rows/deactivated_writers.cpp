@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/rows/deactivated_writers.hpp"
 
-#include <fmt/format.h>
-
 #include <set>
 #include <string>
 #include <string_view>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 
 namespace varve::database {
 
@@ -32,17 +31,18 @@ std::string_view writer_of(const PendingChanges::Arrival& arrival) {
 }  // namespace
 
 std::string DeactivatedWriters::select() const {
-  return fmt::format("select did from {} where hidden and status = '{}'", layout_.own("accounts"),
-                     k_deactivated);
+  return base::format("select did from {} where hidden and status = '{}'", layout_.own("accounts"),
+                      k_deactivated);
 }
 
 Result<void> DeactivatedWriters::update_filter(const PendingChanges& changes) {
   if (!is_filter_complete_ && changes.count >= k_min_busy_batch) {
     filter_.resize(k_filter_bits);
     // It costs about as much as the lookups of this batch.
-    VARVE_ASSIGN(const auto page, database_.run(fmt::format("{} and did > $1 order by did limit {}",
-                                                            select(), changes.count),
-                                                {last_read_}));
+    VARVE_ASSIGN(const auto page,
+                 database_.run(
+                     base::format("{} and did > $1 order by did limit {}", select(), changes.count),
+                     {last_read_}));
     for (const std::string& did : page) {
       filter_[filter_bit(did)] = true;
       last_read_ = did;
@@ -68,8 +68,9 @@ Result<void> DeactivatedWriters::report(const PendingChanges& changes, ArchiveKe
       dids.emplace_back(stored_key(did, scratch));
     }
   }
-  VARVE_ASSIGN(dids, database_.for_keys(
-                         fmt::format("{} and did {}", select(), database_.dialect().is_key), dids));
+  VARVE_ASSIGN(
+      dids, database_.for_keys(base::format("{} and did {}", select(), database_.dialect().is_key),
+                               dids));
   if (dids.empty()) {
     return {};
   }

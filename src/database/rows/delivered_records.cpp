@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/rows/delivered_records.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <iterator>
 #include <unordered_map>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 
 namespace varve::database {
@@ -31,7 +30,7 @@ Result<void> DeliveredRecords::open() {
 Result<void> DeliveredRecords::create() {
   // A second index of all entries would cost another page for each account in a transaction.
   const std::string index = database_.dialect().sorts_bytewise
-                                ? fmt::format("(did) where {}", k_is_encoded_uri)
+                                ? base::format("(did) where {}", k_is_encoded_uri)
                                 : "(did)";
   VARVE_TRY(layout_.prepare_own(database_, k_delivered_table,
                                 "uri text primary key, did text not null, cid text", index));
@@ -50,7 +49,7 @@ Result<void> DeliveredRecords::add(const Table& table, std::span<const SqlRow> r
                          {{"uri", SqlType::key, store::k_feed_uri},
                           {"did", SqlType::key, store::k_feed_did},
                           {"cid", SqlType::text, table.cid_field}}};
-  const std::string differs = fmt::format("t.cid {} excluded.cid", database_.dialect().differs);
+  const std::string differs = base::format("t.cid {} excluded.cid", database_.dialect().differs);
   return database_.insert(
       entries, indexable,
       {"on conflict (uri) do update set cid = excluded.cid where " + differs, differs});
@@ -86,21 +85,21 @@ Result<void> DeliveredRecords::start(const Table& table) {
   const std::string entries = layout_.own(k_delivered_table);
   const std::string folder = '/' + table.collection + '/';
   VARVE_TRY(database_.run(
-      fmt::format("delete from {} where substr(uri, length('at://' || did) + 1, {}) = $1", entries,
-                  folder.size()),
+      base::format("delete from {} where substr(uri, length('at://' || did) + 1, {}) = $1", entries,
+                   folder.size()),
       {folder}));
   // Without a `where`, SQLite takes `on` for the condition of a join.
   VARVE_TRY(database_.run(
-      fmt::format("insert into {} select uri, did, {} from {} where 1 = 1 on conflict do nothing",
-                  entries, base::in_quotes(table.cid), base::in_quotes(table.name))));
+      base::format("insert into {} select uri, did, {} from {} where 1 = 1 on conflict do nothing",
+                   entries, base::in_quotes(table.cid), base::in_quotes(table.name))));
   return {};
 }
 
 Result<void> DeliveredRecords::remove(std::string_view table, std::string_view before_keys,
                                       std::span<const std::string> keys) {
   if (exists_ && !keys.empty()) {
-    VARVE_TRY(database_.for_keys(fmt::format("delete from {} where {} {}", layout_.own(table),
-                                             before_keys, database_.dialect().is_key),
+    VARVE_TRY(database_.for_keys(base::format("delete from {} where {} {}", layout_.own(table),
+                                              before_keys, database_.dialect().is_key),
                                  keys));
   }
   return {};
@@ -115,7 +114,7 @@ Result<void> DeliveredRecords::remove_accounts(std::span<const std::string> dids
   if (!database_.dialect().sorts_bytewise) {
     return remove(k_delivered_table, "did", dids);
   }
-  VARVE_TRY(remove(k_delivered_table, fmt::format("{} and did", k_is_encoded_uri), dids));
+  VARVE_TRY(remove(k_delivered_table, base::format("{} and did", k_is_encoded_uri), dids));
   return remove(k_delivered_table,
                 "uri >= 'at://' || $1 || '/' and uri < 'at://' || $1 || '0' and did", dids);
 }
@@ -132,11 +131,11 @@ Result<Database::Texts> DeliveredRecords::leave_out_deleted(const Table& table,
   VARVE_ASSIGN(
       const auto found,
       database_.query_keys(
-          fmt::format("select d.uri, d.cid from {} d where d.uri {} and d.cid is not null and "
-                      "(select 1 from {} t where t.uri = d.uri) is null and "
-                      "not exists (select 1 from {} r where r.uri = d.uri)",
-                      layout_.own(k_delivered_table), database_.dialect().is_key,
-                      base::in_quotes(table.name), layout_.own("varve_rejected")),
+          base::format("select d.uri, d.cid from {} d where d.uri {} and d.cid is not null and "
+                       "(select 1 from {} t where t.uri = d.uri) is null and "
+                       "not exists (select 1 from {} r where r.uri = d.uri)",
+                       layout_.own(k_delivered_table), database_.dialect().is_key,
+                       base::in_quotes(table.name), layout_.own("varve_rejected")),
           uris));
   std::unordered_map<std::string, std::string> deleted;  // their CIDs
   for (const Database::Texts& row : found) {

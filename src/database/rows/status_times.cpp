@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/rows/status_times.hpp"
 
-#include <fmt/format.h>
-
 #include <string_view>
 #include <vector>
 
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 
 namespace varve::database {
@@ -46,7 +45,7 @@ Result<std::set<std::string>> StatusTimes::outdated(const PendingAccounts& accou
     return dids;
   }
   // A reconcile, the application or an earlier release may have given the account another status.
-  const std::string select = fmt::format(
+  const std::string select = base::format(
       "select s.time_us, s.did from {} s join {} a on a.did = s.did "
       "where s.did {} and a.hidden = s.hidden and coalesce(a.status, '') = s.status",
       layout_.own(k_status_times_table), layout_.own("accounts"), database_.dialect().is_key);
@@ -100,7 +99,7 @@ Result<void> StatusTimes::add(const PendingAccounts& accounts) {
 
 Result<void> StatusTimes::remember_takedowns() {
   if (exists_) {
-    VARVE_TRY(database_.run(fmt::format(
+    VARVE_TRY(database_.run(base::format(
         "create temporary table varve_takedowns as select s.did, s.time_us from {} s join {} a "
         "on a.did = s.did where s.hidden and a.hidden and coalesce(a.status, '') = s.status",
         layout_.own(k_status_times_table), layout_.own("accounts"))));
@@ -113,7 +112,7 @@ std::string StatusTimes::has_later_status(std::string_view did) const {
   if (!exists_) {
     return "(1 = 0)";
   }
-  return fmt::format(
+  return base::format(
       "exists (select 1 from varve_takedowns k join {} s on s.did = k.did "
       "where k.did = {} and s.time_us > k.time_us)",
       layout_.own(k_status_times_table), did);

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/rows/waiting_records.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cstdint>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
@@ -37,7 +36,7 @@ ColumnType stored_type(SqlType type) {
 
 // With its type, so that a column that was dropped and added again gets no value of another one.
 std::string value_label(const SqlColumn& column) {
-  return fmt::format("{}:{}=", column.name, static_cast<int>(column.type));
+  return base::format("{}:{}=", column.name, static_cast<int>(column.type));
 }
 
 // A word for each value that is not null: its label, and a number or the base64 of a text.
@@ -115,16 +114,16 @@ Result<void> WaitingRecords::open() {
 Result<void> WaitingRecords::create() {
   VARVE_TRY(layout_.prepare_own(
       database_, k_waiting_table,
-      fmt::format("table_name text, uri text, did text, seq bigint, witnessed_at {}, parent text, "
-                  "parent_key text, record text, primary key (uri, table_name)",
-                  database_.dialect().type(SqlType::time)),
+      base::format("table_name text, uri text, did text, seq bigint, witnessed_at {}, parent text, "
+                   "parent_key text, record text, primary key (uri, table_name)",
+                   database_.dialect().type(SqlType::time)),
       "(parent, parent_key)"));
   VARVE_TRY(database_.run(
-      fmt::format("create index {} on {} (did)", layout_.own("varve_waiting_did"), name_)));
+      base::format("create index {} on {} (did)", layout_.own("varve_waiting_did"), name_)));
   // Each start looks for the refused deletions, and that list may now grow long.
   VARVE_TRY(database_.run(
-      fmt::format("create index if not exists {} on {} (table_name) where action = 'delete'",
-                  layout_.own("varve_rejected_deletions"), layout_.own("varve_rejected"))));
+      base::format("create index if not exists {} on {} (table_name) where action = 'delete'",
+                   layout_.own("varve_rejected_deletions"), layout_.own("varve_rejected"))));
   return {};
 }
 
@@ -147,7 +146,7 @@ Result<void> WaitingRecords::read_parents() {
     targets[key.target()] = &key;
   }
   // Each turn costs one step in the index, which `select distinct` would read to its end.
-  const std::string next = fmt::format("select min(parent) from {} where parent > $1", name_);
+  const std::string next = base::format("select min(parent) from {} where parent > $1", name_);
   for (std::string target;;) {
     VARVE_ASSIGN(const auto found, database_.run(next, {target}));
     target = found.front();
@@ -176,11 +175,11 @@ Result<bool> WaitingRecords::add(const Table& table, const SqlRow& row,
   }
   const auto time_us = row.batch->columns[store::k_feed_time].value<std::int64_t>(row.row);
   // PostgreSQL refuses a time before the year -4713.
-  const std::string time = fmt::format(fmt::runtime(database_.dialect().time_of),
-                                       std::clamp<std::int64_t>(time_us, 0, INT64_MAX / 2));
+  const std::string time = base::format_runtime(
+      database_.dialect().time_of, std::clamp<std::int64_t>(time_us, 0, INT64_MAX / 2));
   VARVE_TRY(database_.run(
-      fmt::format("insert into {} values ($1, $2, $3, {}, {}, $4, $5, $6) on conflict do nothing",
-                  name_, static_cast<std::int64_t>(row.seq()), time),
+      base::format("insert into {} values ($1, $2, $3, {}, {}, $4, $5, $6) on conflict do nothing",
+                   name_, static_cast<std::int64_t>(row.seq()), time),
       {table.name, row.key(), stored_did(table, row), parent.target, parent.key,
        encode_waiting_row(table, row)}));
   if (!awaited_.contains(parent.target)) {
@@ -197,9 +196,9 @@ bool WaitingRecords::is_exporters(const std::string& table) const {
 Result<void> WaitingRecords::add_entries(const std::string& target,
                                          const std::optional<std::string>& key, Entries& entries) {
   VARVE_ASSIGN(const auto rows,
-               database_.query(fmt::format("select table_name, uri from {} where "
-                                           "parent = $1{} order by seq",
-                                           name_, key ? " and parent_key = $2" : ""),
+               database_.query(base::format("select table_name, uri from {} where "
+                                            "parent = $1{} order by seq",
+                                            name_, key ? " and parent_key = $2" : ""),
                                key ? Database::Texts{target, *key} : Database::Texts{target}));
   for (const Database::Texts& row : rows) {
     const auto table = std::ranges::find(layout_.tables, row[0], &Table::name);
@@ -216,7 +215,7 @@ Result<WaitingRecords::Entries> WaitingRecords::children_of(const SqlTable& tabl
   const std::string& own_key = table.columns.front().name;
   for (const auto& [target, key] : awaited_) {
     const std::string value = key.value_of("p", key.parent_columns);
-    const std::string select = fmt::format("select {} from {} p where ", value, key.quoted_parent);
+    const std::string select = base::format("select {} from {} p where ", value, key.quoted_parent);
     Database::Texts arrived;
     if (key.parent == table.name && key.parent_columns == std::vector{own_key}) {
       arrived = {row.key()};
@@ -241,7 +240,7 @@ Result<WaitingRecords::Entries> WaitingRecords::find_unannounced(Search search) 
       VARVE_TRY(add_entries(target, std::nullopt, entries));
     }
   }
-  const std::string keys = fmt::format(
+  const std::string keys = base::format(
       "select distinct parent_key from {} where parent = $1 and parent_key >= $2", name_);
   for (const auto& [target, key] : awaited_) {
     if (search != Search::all_tables && is_exporters(key.parent)) {
@@ -250,9 +249,9 @@ Result<WaitingRecords::Entries> WaitingRecords::find_unannounced(Search search) 
     std::string& first = next_keys_[target];
     do {
       VARVE_ASSIGN(const auto page,
-                   database_.run(fmt::format("select parent_key from {} where parent = $1 and "
-                                             "parent_key >= $2 order by 1 limit {}",
-                                             name_, k_max_examined_keys),
+                   database_.run(base::format("select parent_key from {} where parent = $1 and "
+                                              "parent_key >= $2 order by 1 limit {}",
+                                              name_, k_max_examined_keys),
                                  {target, first}));
       if (page.empty()) {
         first.clear();
@@ -261,17 +260,18 @@ Result<WaitingRecords::Entries> WaitingRecords::find_unannounced(Search search) 
       VARVE_ASSIGN(
           const auto arrived,
           database_.run(
-              fmt::format("{} and parent_key <= $3 and parent_key in (select {} from {} p)", keys,
-                          key.value_of("p", key.parent_columns), key.quoted_parent),
+              base::format("{} and parent_key <= $3 and parent_key in (select {} from {} p)", keys,
+                           key.value_of("p", key.parent_columns), key.quoted_parent),
               {target, first, page.back()}));
       for (const std::string& one : arrived) {
         VARVE_TRY(add_entries(target, one, entries));
       }
-      VARVE_ASSIGN(const auto next,
-                   database_.run(fmt::format("select min(parent_key) from {} where parent = $1 and "
-                                             "parent_key > $2",
-                                             name_),
-                                 {target, page.back()}));
+      VARVE_ASSIGN(
+          const auto next,
+          database_.run(base::format("select min(parent_key) from {} where parent = $1 and "
+                                     "parent_key > $2",
+                                     name_),
+                        {target, page.back()}));
       first = next.front();
     } while (search != Search::next_keys && !first.empty());
   }
@@ -283,7 +283,7 @@ Result<std::shared_ptr<const Batch>> WaitingRecords::take(const Entry& entry) {
   VARVE_ASSIGN(
       const auto records,
       database_.run(
-          fmt::format("delete from {} where uri = $1 and table_name = $2 returning record", name_),
+          base::format("delete from {} where uri = $1 and table_name = $2 returning record", name_),
           key));
   auto batch = records.empty() ? nullptr : decode_waiting_row(*entry.table, records.front());
   if (!batch) {
@@ -291,9 +291,9 @@ Result<std::shared_ptr<const Batch>> WaitingRecords::take(const Entry& entry) {
   }
   // An earlier release, or the application, may have ended the rejection.
   VARVE_ASSIGN(const auto listed,
-               database_.run(fmt::format("delete from {} where uri = $1 and table_name = $2 and "
-                                         "action = 'put' returning 1",
-                                         layout_.own("varve_rejected")),
+               database_.run(base::format("delete from {} where uri = $1 and table_name = $2 and "
+                                          "action = 'put' returning 1",
+                                          layout_.own("varve_rejected")),
                              key));
   return listed.empty() ? nullptr : batch;
 }
@@ -301,8 +301,8 @@ Result<std::shared_ptr<const Batch>> WaitingRecords::take(const Entry& entry) {
 Result<void> WaitingRecords::remove(const SqlTable& table, std::span<const std::string> uris) {
   if (exists_) {
     VARVE_TRY(database_.for_keys(
-        fmt::format("delete from {} where table_name = {} and uri {}", name_,
-                    base::in_quotes(table.name, '\''), database_.dialect().is_key),
+        base::format("delete from {} where table_name = {} and uri {}", name_,
+                     base::in_quotes(table.name, '\''), database_.dialect().is_key),
         uris));
   }
   return {};
@@ -312,10 +312,10 @@ Result<void> WaitingRecords::remove(const SqlTable& table, std::span<const std::
 Result<void> WaitingRecords::remove_accounts(std::span<const std::string> dids) {
   if (exists_) {
     const std::string entries =
-        fmt::format("from {} where did {}", name_, database_.dialect().is_key);
+        base::format("from {} where did {}", name_, database_.dialect().is_key);
     VARVE_TRY(database_.for_keys(
-        fmt::format("insert into {} select table_name, uri, did {} on conflict do nothing",
-                    layout_.own("varve_unconfirmed"), entries),
+        base::format("insert into {} select table_name, uri, did {} on conflict do nothing",
+                     layout_.own("varve_unconfirmed"), entries),
         dids));
     VARVE_TRY(database_.for_keys("delete " + entries, dids));
   }
@@ -324,7 +324,7 @@ Result<void> WaitingRecords::remove_accounts(std::span<const std::string> dids) 
 
 Result<void> WaitingRecords::remove_where(std::string_view condition) {
   if (exists_) {
-    VARVE_TRY(database_.run(fmt::format("delete from {} where {}", name_, condition)));
+    VARVE_TRY(database_.run(base::format("delete from {} where {}", name_, condition)));
   }
   return {};
 }

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/rows/writer.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <iterator>
 #include <set>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 
 namespace varve::database {
@@ -28,7 +26,7 @@ constexpr std::uint64_t k_max_rejections_in_a_row = 2;
 // A retired column keeps the value of an unchanged record, even if its definition is lost. But
 // nothing checks its field any more, so a row that was hidden may show only an accepted value.
 std::string retired_value(const DatabaseLayout::Table& table, const std::string& quoted_name) {
-  return fmt::format(
+  return base::format(
       "(case when t.{1} = excluded.{1} and (t.{2} is null or excluded.{2} is not null) "
       "then coalesce(t.{0}, excluded.{0}) else excluded.{0} end)",
       quoted_name, base::in_quotes(table.cid), base::in_quotes(table.validation.column));
@@ -135,15 +133,15 @@ bool Rejections::blocks_a_table() const {
 // The end of a statement about the entries of a list that have the keys in `column`.
 std::string DatabaseWriter::listed(std::string_view list, const SqlTable& table,
                                    std::string_view column) const {
-  return fmt::format(" from {} where table_name = {} and {} {}", layout_.own(list),
-                     base::in_quotes(table.name, '\''), column, database_.dialect().is_key);
+  return base::format(" from {} where table_name = {} and {} {}", layout_.own(list),
+                      base::in_quotes(table.name, '\''), column, database_.dialect().is_key);
 }
 
 Result<void> DatabaseWriter::start(const Table& table) {
   VARVE_ASSIGN(
       const auto uris,
-      database_.run(fmt::format("select uri from {} where table_name = $1 and action = 'delete'",
-                                layout_.own("varve_rejected")),
+      database_.run(base::format("select uri from {} where table_name = $1 and action = 'delete'",
+                                 layout_.own("varve_rejected")),
                     {table.name}));
   return remove(table, uris);
 }
@@ -190,14 +188,14 @@ Result<void> DatabaseWriter::list_rejected(const SqlTable& table, const std::str
   } else {
     ++final_refusals_;
   }
-  (waits ? last_waiting : last_rejection) = fmt::format("{} {:.200}: {}", action, key, reason);
+  (waits ? last_waiting : last_rejection) = base::format("{} {:.200}: {}", action, key, reason);
   return insert_rejected(table, action, key, reason);
 }
 
 Result<void> DatabaseWriter::insert_rejected(const SqlTable& table, const std::string& action,
                                              const std::string& key, const std::string& reason) {
   VARVE_TRY(database_.run(
-      fmt::format("insert into {} values ($1, $2, $3, $4)", layout_.own("varve_rejected")),
+      base::format("insert into {} values ($1, $2, $3, $4)", layout_.own("varve_rejected")),
       {table.name, key, action, reason}));
   return {};
 }
@@ -245,8 +243,8 @@ Result<void> DatabaseWriter::isolate(const SqlTable& table, const std::string& a
 Result<void> DatabaseWriter::upsert(const SqlTable& table, std::span<const SqlRow> rows,
                                     const Upsert& update, Put how) {
   const SqlConflict conflict{
-      fmt::format("on conflict ({}) do update set {}{}{}", table.columns.front().name,
-                  update.assignments, update.differs.empty() ? "" : " where ", update.differs),
+      base::format("on conflict ({}) do update set {}{}{}", table.columns.front().name,
+                   update.assignments, update.differs.empty() ? "" : " where ", update.differs),
       how == Put::change ? "" : update.differs};
   Database::Texts keys;
   for (const SqlRow& one : rows) {
@@ -287,7 +285,7 @@ DatabaseWriter::Upsert DatabaseWriter::upsert_of_account() {
       "handle = coalesce(excluded.handle, t.handle), "
       "seq = excluded.seq, witnessed_at = excluded.witnessed_at";
   for (const char* const name : {"active", "status", "hidden"}) {
-    assignments += fmt::format(
+    assignments += base::format(
         ", {0} = case when excluded.active is null then t.{0} else excluded.{0} end", name);
   }
   return {assignments};
@@ -301,17 +299,17 @@ DatabaseWriter::Upsert DatabaseWriter::upsert_of(const Table& table) const {
     const std::string name = base::in_quotes(column.name);
     if (column.field >= store::k_feed_keys) {
       const std::string value = column.is_retired ? retired_value(table, name) : "excluded." + name;
-      assignments.push_back(fmt::format("{} = {}", name, value));
-      differences.push_back(fmt::format("t.{} {} {}", name, database_.dialect().differs, value));
+      assignments.push_back(base::format("{} = {}", name, value));
+      differences.push_back(base::format("t.{} {} {}", name, database_.dialect().differs, value));
     } else if (column.type != SqlType::key) {
       assignments.push_back(
-          fmt::format("{0} = case when t.{1} = excluded.{1} then t.{0} else excluded.{0} end", name,
-                      base::in_quotes(table.cid)));
+          base::format("{0} = case when t.{1} = excluded.{1} then t.{0} else excluded.{0} end",
+                       name, base::in_quotes(table.cid)));
     }
   }
   // A long chain of `or` is too deep for SQLite, in which `true` can also name a column.
-  return {fmt::to_string(fmt::join(assignments, ", ")),
-          fmt::format("(1 = 1) in ({})", fmt::join(differences, ", "))};
+  return {base::join(assignments, ", "),
+          base::format("(1 = 1) in ({})", base::join(differences, ", "))};
 }
 
 Result<void> DatabaseWriter::write_changes_if_full() {
@@ -357,8 +355,8 @@ Result<std::unordered_map<std::string, std::string>> DatabaseWriter::stored_cids
   }
   VARVE_ASSIGN(const auto found,
                database_.query_keys(
-                   fmt::format("select uri, {} from {} where uri {}", base::in_quotes(table.cid),
-                               base::in_quotes(table.name), database_.dialect().is_key),
+                   base::format("select uri, {} from {} where uri {}", base::in_quotes(table.cid),
+                                base::in_quotes(table.name), database_.dialect().is_key),
                    uris));
   std::unordered_map<std::string, std::string> cids;
   if (or_waiting && waiting.exists()) {
@@ -375,8 +373,8 @@ Result<std::unordered_map<std::string, std::string>> DatabaseWriter::stored_cids
 }
 
 std::string DatabaseWriter::deletion(const SqlTable& table) const {
-  return fmt::format("delete from {} where uri {} returning 1", base::in_quotes(table.name),
-                     database_.dialect().is_key);
+  return base::format("delete from {} where uri {} returning 1", base::in_quotes(table.name),
+                      database_.dialect().is_key);
 }
 
 Result<void> DatabaseWriter::remove(const Table& table, std::span<const std::string> uris) {
@@ -403,9 +401,9 @@ Result<void> DatabaseWriter::remove(const Table& table, std::span<const std::str
 
 std::string DatabaseWriter::doubting(std::string_view list, const Table& table,
                                      std::string_view condition) {
-  return fmt::format("insert into {} select {}, uri, did from {} where {} on conflict do nothing",
-                     list, base::in_quotes(table.name, '\''), base::in_quotes(table.name),
-                     condition);
+  return base::format("insert into {} select {}, uri, did from {} where {} on conflict do nothing",
+                      list, base::in_quotes(table.name, '\''), base::in_quotes(table.name),
+                      condition);
 }
 
 Result<void> DatabaseWriter::sweep(std::span<const std::string> dids) {
@@ -415,7 +413,7 @@ Result<void> DatabaseWriter::sweep(std::span<const std::string> dids) {
   VARVE_ASSIGN(const auto tables, children_first());
   for (const Table* const each : tables) {
     const Table& table = *each;
-    const std::string next = fmt::format(
+    const std::string next = base::format(
         "select uri{} limit {}", listed("varve_unconfirmed", table, "did"), k_max_pending_changes);
     // The limit may apply to each account.
     constexpr std::size_t k_max_accounts = 32;
@@ -477,7 +475,7 @@ Result<void> DatabaseWriter::put_accounts(const SqlTable& table, const PendingCh
 Result<void> DatabaseWriter::merge_accounts(const SqlTable& from, bool only_absent) {
   const SqlTable& accounts = layout_.accounts;
   // A restored store may lack a takedown, which stands until there is a newer status.
-  const std::string replaces = fmt::format(
+  const std::string replaces = base::format(
       "not (t.hidden and t.seq > excluded.seq and t.witnessed_at > excluded.witnessed_at and "
       "not {1}) and "
       "(t.seq <> excluded.seq or t.witnessed_at <> excluded.witnessed_at or "
@@ -485,12 +483,12 @@ Result<void> DatabaseWriter::merge_accounts(const SqlTable& from, bool only_abse
       "(t.active, t.status, t.hidden) {0} (excluded.active, excluded.status, excluded.hidden)))",
       database_.dialect().differs, status_times.has_later_status("t.did"));
   VARVE_ASSIGN(const auto dids,
-               database_.run(fmt::format(
+               database_.run(base::format(
                    "select did from {} excluded where "
                    "coalesce((select {} from {} t where t.did = excluded.did), 1 = 1)",
                    from.name, only_absent ? "1 = 0" : replaces, base::in_quotes(accounts.name))));
-  const std::string source = fmt::format("select {} from {} where did {}", accounts.column_list(),
-                                         from.name, database_.dialect().is_key);
+  const std::string source = base::format("select {} from {} where did {}", accounts.column_list(),
+                                          from.name, database_.dialect().is_key);
   return attempt(accounts, "put", dids, [&](std::size_t first, std::size_t count) -> Result<void> {
     for (const std::string& statement :
          {upsert_of_account().update(accounts, source), Upsert::insert(accounts, source)}) {
@@ -526,7 +524,7 @@ Result<void> DatabaseWriter::apply_net(const PendingChanges& pending) {
   }
   for (const Table& table : layout_.tables) {
     VARVE_TRY(database_.for_keys(doubting(layout_.own("varve_unconfirmed"), table,
-                                          fmt::format("did {}", database_.dialect().is_key)),
+                                          base::format("did {}", database_.dialect().is_key)),
                                  cut_dids));
   }
   VARVE_TRY(waiting.remove_accounts(cut_dids));

@@ -7,14 +7,13 @@
 //    An upsert would fire the triggers `before insert` for an update, and in SQLite it overrides a
 //    trigger's `or ignore`.
 // 3. The records that have waited for a row follow it at once.
-#include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <iterator>
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "database/rows/writer.hpp"
 
@@ -31,14 +30,14 @@ constexpr std::size_t k_max_open_refusals = 200'000;
 }  // namespace
 
 std::string DatabaseWriter::Upsert::insert(const SqlTable& table, std::string_view source) {
-  return fmt::format(
+  return base::format(
       "insert into {0} ({1}) select * from ({2}) excluded "
       "where not exists (select 1 from {0} t where t.{3} = excluded.{3}) returning 1",
       base::in_quotes(table.name), table.column_list(), source, table.columns.front().name);
 }
 
 std::string DatabaseWriter::Upsert::update(const SqlTable& table, std::string_view source) const {
-  return fmt::format(
+  return base::format(
       "update {0} as t set {1} from ({2}) excluded where t.{3} = excluded.{3}{4}{5} returning 1",
       base::in_quotes(table.name), assignments, source, table.columns.front().name,
       differs.empty() ? "" : " and ", differs);
@@ -151,11 +150,11 @@ Result<WaitingRecords::Entries> DatabaseWriter::execute(RowChange& change) {
   if (statements.front().empty()) {
     std::vector<std::string> values;
     for (const SqlColumn& column : table.columns) {
-      values.push_back(fmt::format(fmt::runtime(database_.dialect().parameter), values.size() + 1,
-                                   database_.dialect().type(column.type)) +
+      values.push_back(base::format_runtime(database_.dialect().parameter, values.size() + 1,
+                                            database_.dialect().type(column.type)) +
                        " as " + base::in_quotes(column.name));
     }
-    const std::string source = fmt::format("select {}", fmt::join(values, ", "));
+    const std::string source = base::format("select {}", base::join(values, ", "));
     const Upsert how = change.records != nullptr ? upsert_of(*change.records) : upsert_of_account();
     statements = {Upsert::insert(table, source), how.update(table, source)};
   }
@@ -171,7 +170,7 @@ Result<WaitingRecords::Entries> DatabaseWriter::execute(RowChange& change) {
 std::array<std::string, 3> DatabaseWriter::RowChange::identity() const {
   // Another version of the record in the same batch may be accepted.
   const bool is_version = records != nullptr && row.batch != nullptr;
-  return {table->name, is_version ? fmt::format("put {}", row.seq()) : action(), key};
+  return {table->name, is_version ? base::format("put {}", row.seq()) : action(), key};
 }
 
 void DatabaseWriter::note_stored(const RowChange& change) {

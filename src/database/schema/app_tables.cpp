@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/schema/app_tables.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <map>
 #include <utility>
 
 #include "base/checksum.hpp"
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "database/schema/renaming.hpp"
 #include "database/schema/table_binding.hpp"
@@ -30,7 +28,7 @@ void append_value(std::string& option, std::string_view value) {
 }
 
 std::string lexicon_key(const std::string& text) {
-  return fmt::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
+  return base::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
 }
 
 // Empty if neither the database nor the archive has it.
@@ -40,8 +38,8 @@ Result<std::string> read_definition(Database& database, const DatabaseOptions& o
   VARVE_ASSIGN(const bool has_list, is_marked(database, list));
   if (has_list && !key.empty()) {
     VARVE_ASSIGN(const auto texts,
-                 database.run(fmt::format("select lexicons from {} where digest = $1",
-                                          base::in_quotes(list)),
+                 database.run(base::format("select lexicons from {} where digest = $1",
+                                           base::in_quotes(list)),
                               {key}));
     if (!texts.empty()) {
       return texts.front();
@@ -59,12 +57,12 @@ std::string retirement_note(const std::string& table, const ColumnEntry& retired
     return !new_name.empty() && !entry.has_role() && (has_its_path || entry.field == retired.field);
   });
   if (successor == columns.end()) {
-    return fmt::format(
+    return base::format(
         "the lexicon no longer has the field of {}.{}; the column stays, and takes the values "
         "that fit its earlier definition",
         table, retired.name);
   }
-  return fmt::format(
+  return base::format(
       "the field of {0}.{1} has changed its type, and now fills {0}.{2}; the column {1} stays, and "
       "takes the values that fit its earlier definition",
       table, retired.name, successor->entry.name);
@@ -111,7 +109,7 @@ class AppBinder {
       VARVE_ASSIGN(const auto sources,
                    model::tables_of_collection(format_, type, source_.open.options));
       if (sources.empty()) {
-        return exports::usage_error(fmt::format(
+        return exports::usage_error(base::format(
             "neither the lexicons, the database nor the archive define {}; pass its last lexicon "
             "with --also-valid, or drop its table and view",
             type));
@@ -146,7 +144,7 @@ class AppBinder {
       const std::string name = pair.substr(0, pair.find('='));
       const auto holder = stored_.find(stored_table_name(options_.prefix, name));
       if (pair.ends_with('=' + type) && holder != stored_.end()) {
-        return exports::usage_error(fmt::format(
+        return exports::usage_error(base::format(
             "--table {0}: the table {1} has the records of {2}, and those of {3} are in {4}; to "
             "keep these names, replace that option with --table {5}={3}; to get the statements "
             "that rename the tables, add --table {3}",
@@ -172,10 +170,10 @@ class AppBinder {
     if (names.empty()) {
       return {};
     }
-    return exports::usage_error(fmt::format(
+    return exports::usage_error(base::format(
         "the database also has the table(s) {}, which would go stale; name those that you need, "
         "as in --table '*'{}, and drop the others with their views",
-        fmt::join(names, ", "), remedy));
+        base::join(names, ", "), remedy));
   }
 
   std::string keep_lexicon(std::string text) {
@@ -216,7 +214,7 @@ class AppBinder {
     std::size_t retired = 0;
     for (auto& [entry, new_name] : columns) {
       if (entry.meaning == "invalid" && entry.name != "invalid" && entry.name == new_name) {
-        notes_.push_back(fmt::format(
+        notes_.push_back(base::format(
             "{} has its own field `invalid`, so the column {} says why a record is invalid",
             table.collection, entry.name));
       }
@@ -235,7 +233,7 @@ class AppBinder {
         VARVE_ASSIGN(text, read_definition(database_, options_, table.collection, entry.lexicon));
       }
       append_value(choice_.retired_fields[source.name],
-                   fmt::format("{} {} {}", type_name(entry.type()), entry.field, text));
+                   base::format("{} {} {}", type_name(entry.type()), entry.field, text));
       choice_.columns.push_back(source.name + '.' + model::retired_field_name(retired++));
       entry.lexicon = keep_lexicon(std::move(text));
     }
@@ -247,7 +245,7 @@ class AppBinder {
     std::vector<NameHolder> holders;
     for (const auto& [entry, new_name] : columns) {
       holders.push_back(
-          {entry.name, new_name, fmt::format("{}_{}", entry.name, type_name(entry.type()))});
+          {entry.name, new_name, base::format("{}_{}", entry.name, type_name(entry.type()))});
     }
     for (const std::string& name : stored.columns) {
       if (stored.entry.find(name) == nullptr) {
@@ -295,9 +293,9 @@ class AppBinder {
       if (std::ranges::count(retired_, table.collection) != 0) {
         holder.wanted.clear();
         notes_.push_back(
-            fmt::format("the lexicons no longer define {}; its table {} stays current until you "
-                        "drop it",
-                        table.collection, table.name));
+            base::format("the lexicons no longer define {}; its table {} stays current until you "
+                         "drop it",
+                         table.collection, table.name));
       } else if (new_name != new_names_.end()) {
         VARVE_TRY(claim(new_name->second, layout, holder, holders));
       }

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/schema/index_plan.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <set>
 
+#include "base/format.hpp"
 #include "database/schema/table_entry.hpp"
 
 namespace varve::database {
@@ -58,7 +57,7 @@ std::optional<IndexStep> next_index_step(std::span<const PageIndex> stored,
 }
 
 std::string page_index_name(const std::string& table, const std::string& column) {
-  return fmt::format("{}{}_{}", k_page_prefix, table, column);
+  return base::format("{}{}_{}", k_page_prefix, table, column);
 }
 
 }  // namespace varve::database

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/schema/layout.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <iterator>
 #include <utility>
 
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/words.hpp"
 #include "encoders/column_traits.hpp"
@@ -92,7 +91,7 @@ Result<bool> create_own_table(Database& database, const std::string& table,
   if (!foreign.empty()) {
     return unmarked_table(table);
   }
-  VARVE_TRY(database.run(fmt::format("create table {} ({})", base::in_quotes(table), columns)));
+  VARVE_TRY(database.run(base::format("create table {} ({})", base::in_quotes(table), columns)));
   return true;
 }
 
@@ -101,9 +100,9 @@ Result<bool> create_own_table(Database& database, const std::string& table,
 std::string column_definitions(const Database& database, std::span<const SqlColumn> columns) {
   std::string text;
   for (const SqlColumn& column : columns) {
-    text += fmt::format("{}{} {}{}", text.empty() ? "" : ", ", base::in_quotes(column.name),
-                        database.dialect().type(column.type),
-                        column.type == SqlType::key ? " not null" : "");
+    text += base::format("{}{} {}{}", text.empty() ? "" : ", ", base::in_quotes(column.name),
+                         database.dialect().type(column.type),
+                         column.type == SqlType::key ? " not null" : "");
   }
   return text;
 }
@@ -130,8 +129,8 @@ Result<std::string> find_marked_table(Database& database, const std::string& nam
 
 Result<void> mark_table(Database& database, const std::string& table, std::string_view index) {
   VARVE_TRY(
-      database.run(fmt::format("create index {} on {} {}", base::in_quotes(marking_index(table)),
-                               base::in_quotes(table), index)));
+      database.run(base::format("create index {} on {} {}", base::in_quotes(marking_index(table)),
+                                base::in_quotes(table), index)));
   return {};
 }
 
@@ -168,9 +167,9 @@ Result<StoredTables> read_listed_tables(Database& database, const std::string& p
     return tables;
   }
   VARVE_ASSIGN(const auto entries,
-               database.query(fmt::format("select table_name, definition from {} "
-                                          "where definition like 'uri %'",
-                                          base::in_quotes(list))));
+               database.query(base::format("select table_name, definition from {} "
+                                           "where definition like 'uri %'",
+                                           base::in_quotes(list))));
   for (const Database::Texts& entry : entries) {
     tables[entry[0]] = entry[1].substr(entry[1].rfind(' ') + 1);
   }
@@ -196,7 +195,7 @@ std::vector<ColumnEntry> offered_entries(const model::ChangeDecoder& decoder) {
     const SqlColumn column = sql_column(decoder.schema(), field.name);
     entries.push_back({column.name, entries.empty()                      ? decoder.collection()
                                     : field.name == decoder.cid_column() ? "cid"
-                                    : field.name == verdict              ? "invalid"
+                                    : field.name == verdict ? "invalid"
                                                             : std::string(type_name(column.type))});
   }
   return entries;
@@ -300,7 +299,7 @@ Result<bool> DatabaseLayout::prepare(Database& database) const {
       {"varve_unconfirmed", "table_name text, uri text, did text, primary key (uri, table_name)",
        "(did)"},
       {"varve_rejected", "table_name text, uri text, action text, reason text",
-       fmt::format("{} (uri)", database.dialect().any_length)},
+       base::format("{} (uri)", database.dialect().any_length)},
       {"varve_gaps", "noted_at text, description text primary key", "(noted_at)"},
       {"varve_gap_bounds", "bounds text primary key, state text not null", "(state)"},
       {"accounts", column_definitions(database, accounts.columns) + ", primary key (did)",
@@ -321,14 +320,14 @@ Result<bool> DatabaseLayout::prepare(Database& database) const {
     VARVE_ASSIGN(const bool exists, is_marked(database, name));
     if (exists && std::ranges::count(tables, name, &Table::name) == 0) {
       return exports::usage_error(
-          fmt::format("the database also has the table {}, which would go stale; name it with "
-                      "--table, and pass its lexicon if it has one, or drop it with its view",
-                      name));
+          base::format("the database also has the table {}, which would go stale; name it with "
+                       "--table, and pass its lexicon if it has one, or drop it with its view",
+                       name));
     }
     if (!exists) {
       for (const char* const list : {"varve_unconfirmed", "varve_rejected"}) {
         VARVE_TRY(
-            database.run(fmt::format("delete from {} where table_name = $1", own(list)), {name}));
+            database.run(base::format("delete from {} where table_name = $1", own(list)), {name}));
       }
     }
   }

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/schema/other_prefixes.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <ranges>
 #include <string_view>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "varve/file_system.hpp"
 
@@ -24,13 +22,13 @@ Database::Texts own_marks(const DatabaseOptions& options) {
     return {};
   }
   const std::string name = io::split_path(options.source.path).name;
-  return {fmt::format(" archive {} {:016x}", *options.first_start_us,
-                      base::xxh3_64(base::as_bytes(name)))};
+  return {base::format(" archive {} {:016x}", *options.first_start_us,
+                       base::xxh3_64(base::as_bytes(name)))};
 }
 
 Result<Database::Texts> stored_marks(Database& database, const std::string& list) {
   return database.run(
-      fmt::format("select definition from {} where {}", base::in_quotes(list), k_mark_rows));
+      base::format("select definition from {} where {}", base::in_quotes(list), k_mark_rows));
 }
 
 Result<Database::Texts> readable_column_lists(Database& database) {
@@ -53,9 +51,9 @@ Result<void> mark_archive(Database& database, const DatabaseOptions& options) {
     return {};
   }
   const std::string quoted = base::in_quotes(list);
-  VARVE_TRY(database.run(fmt::format("delete from {} where {}", quoted, k_mark_rows)));
+  VARVE_TRY(database.run(base::format("delete from {} where {}", quoted, k_mark_rows)));
   for (const std::string& mark : marks) {
-    VARVE_TRY(database.run(fmt::format("insert into {} values ('', $1)", quoted), {mark}));
+    VARVE_TRY(database.run(base::format("insert into {} values ('', $1)", quoted), {mark}));
   }
   return {};
 }
@@ -80,10 +78,10 @@ Result<std::vector<std::string>> abandoned_prefix_warnings(Database& database,
     }
     VARVE_ASSIGN(const StoredTables tables, read_stored_tables(database, prefix));
     if (!tables.empty()) {
-      warnings.push_back(fmt::format(
+      warnings.push_back(base::format(
           "this archive has also fed the table(s) {}, which this command does not update, so "
           "deleted records stay there; to continue them, {}, or else drop them with their views",
-          fmt::join(std::views::keys(tables), ", "),
+          base::join(std::views::keys(tables), ", "),
           prefix.empty() ? "omit --prefix" : "pass --prefix " + prefix));
     }
   }

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/schema/renaming.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <array>
 #include <set>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "database/schema/layout.hpp"
 
@@ -24,15 +22,15 @@ std::string stand_in_query(const std::string& table, const std::vector<Rename>& 
   std::string kept;
   for (const Rename& rename : renames) {
     if (std::ranges::count(renames, rename.from, &Rename::to) != 0) {
-      kept += fmt::format("null as {}, ", base::in_quotes(rename.from));
+      kept += base::format("null as {}, ", base::in_quotes(rename.from));
     }
   }
-  return fmt::format("select {}* from {} where false", kept, base::in_quotes(table));
+  return base::format("select {}* from {} where false", kept, base::in_quotes(table));
 }
 
 std::string view_replacement(const std::string& view, const std::string& query) {
-  return fmt::format("drop view if exists {0}; create view {0} as {1}", base::in_quotes(view),
-                     query);
+  return base::format("drop view if exists {0}; create view {0} as {1}", base::in_quotes(view),
+                      query);
 }
 
 class TableMover {
@@ -66,7 +64,7 @@ class TableMover {
 
  private:
   std::string passing_name(std::size_t at) const {
-    return fmt::format("{}varve_moving_{}", prefix_, at);
+    return base::format("{}varve_moving_{}", prefix_, at);
   }
   std::string view_of(const std::string& table) const {
     return stored_view_name(prefix_, table.substr(std::min(prefix_.size(), table.size())));
@@ -117,9 +115,10 @@ class TableMover {
       VARVE_ASSIGN(const bool exists, is_marked(database_, list));
       if (exists) {
         const std::string quoted = base::in_quotes(list);
-        VARVE_TRY(database_.run(fmt::format("delete from {} where table_name = $1", quoted), {to}));
+        VARVE_TRY(
+            database_.run(base::format("delete from {} where table_name = $1", quoted), {to}));
         VARVE_TRY(database_.run(
-            fmt::format("update {} set table_name = $1 where table_name = $2", quoted),
+            base::format("update {} set table_name = $1 where table_name = $2", quoted),
             {to, from}));
       }
     }
@@ -127,8 +126,8 @@ class TableMover {
     const std::string changes = own_table_name(prefix_, k_changes_table);
     VARVE_ASSIGN(const bool has_changes, is_marked(database_, changes));
     if (has_changes) {
-      VARVE_TRY(database_.run(fmt::format("update {} set table_name = $1 where table_name = $2",
-                                          base::in_quotes(changes)),
+      VARVE_TRY(database_.run(base::format("update {} set table_name = $1 where table_name = $2",
+                                           base::in_quotes(changes)),
                               {to, from}));
     }
     const std::array<std::string, 3> objects[] = {
@@ -137,9 +136,9 @@ class TableMover {
       // SQLite can rename neither. PostgreSQL's view keeps its grants and its dependents.
       VARVE_TRY(
           database_.run(database_.dialect().replaces_views
-                            ? fmt::format("alter {} if exists {} rename to {}", kind,
-                                          base::in_quotes(before), base::in_quotes(after))
-                            : fmt::format("drop {} if exists {}", kind, base::in_quotes(before))));
+                            ? base::format("alter {} if exists {} rename to {}", kind,
+                                           base::in_quotes(before), base::in_quotes(after))
+                            : base::format("drop {} if exists {}", kind, base::in_quotes(before))));
     }
     return {};
   }
@@ -207,35 +206,35 @@ std::string renaming_advice(const SqlDialect& dialect, const std::string& prefix
         unshown.insert(to);
       }
       for (const std::string& owner : is_in_view ? std::vector{table, view} : std::vector{table}) {
-        statements.push_back(fmt::format("alter table {} rename column {} to {}",
-                                         base::in_quotes(owner), base::in_quotes(from),
-                                         base::in_quotes(to)));
+        statements.push_back(base::format("alter table {} rename column {} to {}",
+                                          base::in_quotes(owner), base::in_quotes(from),
+                                          base::in_quotes(to)));
       }
       lines.push_back(
-          fmt::format("({}, {})", sql_text(table),
-                      sql_text(fmt::format(" renamed {} {} {}", lines.size(), from, to))));
+          base::format("({}, {})", sql_text(table),
+                       sql_text(base::format(" renamed {} {} {}", lines.size(), from, to))));
     }
     if (!view_query.empty()) {
       statements.push_back(view_replacement(view, view_query));
     }
   }
   if (!lines.empty()) {
-    statements.push_back(fmt::format("insert into {} values {}",
-                                     base::in_quotes(own_table_name(prefix, "varve_columns")),
-                                     fmt::join(lines, ", ")));
+    statements.push_back(base::format("insert into {} values {}",
+                                      base::in_quotes(own_table_name(prefix, "varve_columns")),
+                                      base::join(lines, ", ")));
   }
   for (const auto& [from, to] : tables) {
     statements.push_back(
-        fmt::format("alter table {} rename to {}", base::in_quotes(from), base::in_quotes(to)));
+        base::format("alter table {} rename to {}", base::in_quotes(from), base::in_quotes(to)));
   }
   if (statements.empty()) {
     return {};
   }
-  return fmt::format(
+  return base::format(
       "some names differ from those of a new database, because they were taken; you may keep "
       "them; to change them all instead, once no version of the application uses them, "
       "run these statements: begin; update {} set layout = 0; {}; commit;",
-      base::in_quotes(own_table_name(prefix, "varve_place")), fmt::join(statements, "; "));
+      base::in_quotes(own_table_name(prefix, "varve_place")), base::join(statements, "; "));
 }
 
 Result<void> follow_renamed_tables(Database& database, const std::string& prefix) {

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/schema/schema_plan.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <set>
 #include <utility>
 
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "exports/export_target.hpp"
 
 namespace varve::database {
@@ -39,7 +38,7 @@ std::vector<ColumnEntry> filled_columns(const StoredTable& stored) {
 
 // A view keeps its table's columns from being dropped.
 std::string column_remedy(const WantedTable& wanted) {
-  return fmt::format(
+  return base::format(
       "drop or rename the column, after dropping the view {}, which the next start creates again",
       wanted.view);
 }
@@ -51,7 +50,7 @@ Result<void> check_stored_column(const ColumnEntry& stored, const WantedTable& w
   }
   if (now == nullptr) {
     const bool is_offered = std::ranges::count(wanted.offered, stored.name) != 0;
-    return exports::usage_error(fmt::format(
+    return exports::usage_error(base::format(
         "the database also has the column {}.{}, which would go stale; {}, or {}", wanted.name,
         stored.name, is_offered ? "name it with --columns" : "pass a lexicon that has its field",
         column_remedy(wanted)));
@@ -62,13 +61,13 @@ Result<void> check_stored_column(const ColumnEntry& stored, const WantedTable& w
   const auto verdict = std::ranges::find(wanted.entry.columns, "invalid", &ColumnEntry::meaning);
   if (stored.meaning == "invalid" && verdict != wanted.entry.columns.end()) {
     return exports::usage_error(
-        fmt::format("the lexicon now has its own field `{1}`, so the reasons in {0}.{1} move to "
-                    "a new column {2}; {3}",
-                    wanted.name, stored.name, verdict->name, column_remedy(wanted)));
+        base::format("the lexicon now has its own field `{1}`, so the reasons in {0}.{1} move to "
+                     "a new column {2}; {3}",
+                     wanted.name, stored.name, verdict->name, column_remedy(wanted)));
   }
   return exports::usage_error(
-      fmt::format("the table {0} has `{1} {2}`, but the lexicon now gives `{1} {3}`; {4}",
-                  wanted.name, stored.name, stored.meaning, now->meaning, column_remedy(wanted)));
+      base::format("the table {0} has `{1} {2}`, but the lexicon now gives `{1} {3}`; {4}",
+                   wanted.name, stored.name, stored.meaning, now->meaning, column_remedy(wanted)));
 }
 
 Result<void> check_stored_table(const StoredTable& stored, const WantedTable& wanted) {
@@ -82,7 +81,7 @@ Result<void> check_stored_table(const StoredTable& stored, const WantedTable& wa
   const ColumnEntry* const key = stored.entry.find("uri");
   const std::string& collection = wanted.entry.columns.front().meaning;
   if (stored.is_varves && key != nullptr && key->meaning != collection) {
-    return exports::usage_error(fmt::format(
+    return exports::usage_error(base::format(
         "the table {} has `uri {}`, but the lexicon now gives `uri {}`; pass the lexicon of its "
         "own record type with --lexicon or a feed's --app, or start new tables with --prefix",
         wanted.name, key->meaning, collection));
@@ -92,7 +91,7 @@ Result<void> check_stored_table(const StoredTable& stored, const WantedTable& wa
   }
   for (const ColumnEntry& column : wanted.entry.columns) {
     if (stored.has(column.name) && stored.entry.find(column.name) == nullptr) {
-      return not_varves(fmt::format("a column {}.{}", wanted.name, column.name), false);
+      return not_varves(base::format("a column {}.{}", wanted.name, column.name), false);
     }
   }
   return {};
@@ -143,16 +142,16 @@ std::vector<std::string> TablePlan::columns_of(SchemaStep::Kind kind) const {
 std::string marking_index(const std::string& table) { return sql_name("varve_index_" + table); }
 
 std::unexpected<Error> not_varves(const std::string& what, bool advises_prefix) {
-  auto refusal =
-      fail(ErrorCode::io, "foreign-table",
-           fmt::format("the database has {}, which Varve did not create; rename it{}", what,
-                       advises_prefix ? ", or give Varve's tables other names with --prefix" : ""));
+  auto refusal = fail(
+      ErrorCode::io, "foreign-table",
+      base::format("the database has {}, which Varve did not create; rename it{}", what,
+                   advises_prefix ? ", or give Varve's tables other names with --prefix" : ""));
   refusal.error().system_errno = EEXIST;
   return refusal;
 }
 
 std::unexpected<Error> unmarked_table(const std::string& table) {
-  return not_varves(fmt::format("a table {} without the index {}", table, marking_index(table)),
+  return not_varves(base::format("a table {} without the index {}", table, marking_index(table)),
                     true);
 }
 
@@ -175,7 +174,7 @@ std::vector<BoundColumn> bind_columns(const StoredTable& stored,
       continue;
     } else if (stored.is_varves && stored.has(entry.name)) {
       column.entry.name =
-          free_name(fmt::format("{}_{}", entry.name, type_name(entry.type())), taken);
+          free_name(base::format("{}_{}", entry.name, type_name(entry.type())), taken);
       taken.insert(column.entry.name);
     }
     bound.push_back(std::move(column));

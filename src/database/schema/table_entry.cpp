@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/schema/table_entry.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 #include "base/words.hpp"
 
@@ -122,22 +121,22 @@ std::set<std::string> TableEntry::lines() const {
       all.insert(" indexed " + column.name);
     }
     if (!column.field.empty()) {
-      all.insert(fmt::format(" field {} {} {} {}", column.name, column.field,
-                             entry_word(column.path), entry_word(column.lexicon)));
+      all.insert(base::format(" field {} {} {} {}", column.name, column.field,
+                              entry_word(column.path), entry_word(column.lexicon)));
     }
   }
   if (!rules.empty()) {
     all.insert(" rules " + rules);
   }
   if (!effects.empty()) {
-    all.insert(fmt::format(" effects {} {}", rules, effects));
+    all.insert(base::format(" effects {} {}", rules, effects));
   }
   if (check) {
-    all.insert(fmt::format(" checking {} {} {} {} {}", check->key, check->through_seq,
-                           check->checked, check->hidden, check->shown));
+    all.insert(base::format(" checking {} {} {} {} {}", check->key, check->through_seq,
+                            check->checked, check->hidden, check->shown));
   }
   if (unchecked_until_us) {
-    all.insert(fmt::format(" unchecked {}", *unchecked_until_us));
+    all.insert(base::format(" unchecked {}", *unchecked_until_us));
   }
   if (hides) {
     all.insert(" hides invalid");
@@ -167,7 +166,7 @@ bool StoredTable::has(std::string_view column) const {
 std::string sql_name(std::string name) {
   constexpr std::size_t k_max_bytes = 63;
   if (name.size() > k_max_bytes) {
-    const std::string hash = fmt::format("_{:016x}", base::xxh3_64(base::as_bytes(name)));
+    const std::string hash = base::format("_{:016x}", base::xxh3_64(base::as_bytes(name)));
     name.replace(k_max_bytes - hash.size(), name.npos, hash);
   }
   return name;
@@ -176,7 +175,7 @@ std::string sql_name(std::string name) {
 std::string free_name(const std::string& name, const std::set<std::string>& taken) {
   std::string tried = sql_name(name);
   for (std::size_t number = 2; taken.contains(tried); ++number) {
-    tried = sql_name(fmt::format("{}_{}", name, number));
+    tried = sql_name(base::format("{}_{}", name, number));
   }
   return tried;
 }

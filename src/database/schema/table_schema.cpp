@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Reads what a database has of one table of records, and runs the steps of its plan
 // (schema_plan.hpp).
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <set>
 #include <utility>
 
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "database/schema/index_plan.hpp"
 #include "database/schema/layout.hpp"
@@ -54,8 +54,8 @@ Result<void> follow_replaced_columns(Database& database, const std::string& tabl
 
 Result<Database::Texts> read_entry_lines(Database& database, const std::string& prefix,
                                          const std::string& table) {
-  return database.run(fmt::format("select definition from {} where table_name = $1",
-                                  base::in_quotes(own_table_name(prefix, "varve_columns"))),
+  return database.run(base::format("select definition from {} where table_name = $1",
+                                   base::in_quotes(own_table_name(prefix, "varve_columns"))),
                       {table});
 }
 
@@ -121,11 +121,11 @@ Result<void> DatabaseLayout::begin_plan(Database& database, const Table& table,
   const std::string name = base::in_quotes(table.name);
   if (plan.has(SchemaStep::Kind::create_table)) {
     VARVE_TRY(database.run(
-        fmt::format("create table {} ({})", name, column_definitions(database, table.columns))));
+        base::format("create table {} ({})", name, column_definitions(database, table.columns))));
   }
   for (const std::string& column : plan.columns_of(SchemaStep::Kind::empty_column)) {
-    VARVE_TRY(database.run(fmt::format("update {0} set {1} = null where {1} is not null", name,
-                                       base::in_quotes(column))));
+    VARVE_TRY(database.run(base::format("update {0} set {1} = null where {1} is not null", name,
+                                        base::in_quotes(column))));
   }
   TableEntry entry = plan.entry;
   if (plan.has(SchemaStep::Kind::drop_view)) {
@@ -139,8 +139,8 @@ Result<void> DatabaseLayout::add_columns(Database& database, const Table& table,
   for (const std::string& name : plan.columns_of(SchemaStep::Kind::add_column)) {
     const auto column = std::ranges::find(table.columns, name, &SqlColumn::name);
     VARVE_ENSURE(column != table.columns.end());
-    VARVE_TRY(database.run(fmt::format("alter table {} add column {}", base::in_quotes(table.name),
-                                       column_definitions(database, {&*column, 1}))));
+    VARVE_TRY(database.run(base::format("alter table {} add column {}", base::in_quotes(table.name),
+                                        column_definitions(database, {&*column, 1}))));
   }
   return {};
 }
@@ -180,7 +180,7 @@ Result<void> DatabaseLayout::mark_indexed(Database& database, const Table& table
 Result<void> DatabaseLayout::add_indexes(Database& database, const Table& table) {
   VARVE_ASSIGN(const std::string key, free_index_name(database, "varve_key_" + table.name));
   VARVE_TRY(database.run(
-      fmt::format(fmt::runtime(database.dialect().add_key), base::in_quotes(table.name), key)));
+      base::format_runtime(database.dialect().add_key, base::in_quotes(table.name), key)));
   return mark_table(database, table.name, "(did)");
 }
 
@@ -188,8 +188,8 @@ std::string page_index_target(const SqlDialect& dialect, const SqlTable& table,
                               const std::string& column) {
   const auto found = std::ranges::find(table.columns, column, &SqlColumn::name);
   const bool is_text = found == table.columns.end() || found->type == SqlType::text;
-  return fmt::format("on {} {} ({})", base::in_quotes(table.name),
-                     is_text ? dialect.repeated_texts : "", base::in_quotes(column));
+  return base::format("on {} {} ({})", base::in_quotes(table.name),
+                      is_text ? dialect.repeated_texts : "", base::in_quotes(column));
 }
 
 Result<void> DatabaseLayout::add_page_indexes(Database& database, const Table& table,
@@ -197,8 +197,8 @@ Result<void> DatabaseLayout::add_page_indexes(Database& database, const Table& t
   for (const std::string& column : plan.columns_of(SchemaStep::Kind::add_index)) {
     VARVE_ASSIGN(const std::string index,
                  free_index_name(database, page_index_name(table.name, column)));
-    VARVE_TRY(database.run(fmt::format("create index {} {}", index,
-                                       page_index_target(database.dialect(), table, column))));
+    VARVE_TRY(database.run(base::format("create index {} {}", index,
+                                        page_index_target(database.dialect(), table, column))));
     VARVE_TRY(mark_indexed(database, table, column));
   }
   return {};
@@ -232,7 +232,7 @@ Result<std::string> DatabaseLayout::update_view(Database& database, const Table&
 }
 
 std::string DatabaseLayout::view_query(const Table& table, const std::string& reasons) const {
-  return fmt::format(
+  return base::format(
       "select t.* from {} t "
       "where not exists (select 1 from {} a where a.did = t.did and a.hidden) and not exists "
       "(select 1 from {} r where r.uri = t.uri and r.action = 'delete'){}",

@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "database/schema/views.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <set>
 #include <utility>
 
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "database/schema/layout.hpp"
 
@@ -27,7 +25,7 @@ Result<void> change_sqlite_view(Database& database, const ViewChange& change) {
     VARVE_ASSIGN(triggers, sqlite_view_triggers(database, change.view));
     VARVE_TRY(database.run("drop view if exists " + view));
   }
-  VARVE_TRY(database.run(fmt::format("create view if not exists {} as {}", view, change.query)));
+  VARVE_TRY(database.run(base::format("create view if not exists {} as {}", view, change.query)));
   for (const std::string& trigger : triggers) {
     VARVE_TRY(database.run(trigger));
   }
@@ -43,9 +41,9 @@ Result<void> free_restored_names(Database& database, const ViewChange& change,
   for (std::size_t at = 0; at < shown.size() && sources.size() == shown.size(); ++at) {
     if (std::ranges::count(change.restored_columns, shown[at]) != 0 &&
         std::ranges::count(shown, sources[at]) == 0) {
-      VARVE_TRY(database.run(fmt::format("alter table {} rename column {} to {}",
-                                         base::in_quotes(change.view), base::in_quotes(shown[at]),
-                                         base::in_quotes(sources[at]))));
+      VARVE_TRY(database.run(base::format("alter table {} rename column {} to {}",
+                                          base::in_quotes(change.view), base::in_quotes(shown[at]),
+                                          base::in_quotes(sources[at]))));
       shown[at] = sources[at];
     }
   }
@@ -72,13 +70,13 @@ Result<std::optional<Error>> replace_postgres_view(Database& database, const Vie
   for (const char* const alias : {"t.", ""}) {
     std::string added;
     for (std::size_t at = 0; at < names.size(); ++at) {
-      added += fmt::format(", {}{} as {}", alias, base::in_quotes(change.added_columns[at]),
-                           base::in_quotes(names[at]));
+      added += base::format(", {}{} as {}", alias, base::in_quotes(change.added_columns[at]),
+                            base::in_quotes(names[at]));
     }
     const auto replace = [&]() -> Result<void> {
-      VARVE_TRY(database.run(fmt::format("create or replace view {} {} as {}{}{}",
-                                         base::in_quotes(change.view), options,
-                                         definition.substr(0, from), added, source)));
+      VARVE_TRY(database.run(base::format("create or replace view {} {} as {}{}{}",
+                                          base::in_quotes(change.view), options,
+                                          definition.substr(0, from), added, source)));
       return {};
     };
     VARVE_ASSIGN(refusal, try_if_allowed(database, replace));
@@ -100,7 +98,7 @@ Result<std::string> extend_postgres_view(Database& database, const ViewChange& c
     names.push_back(std::ranges::count(shown, column) == 0 ? column : free_name(column, taken));
     taken.insert(names.back());
     if (names.back() != column) {
-      others.push_back(fmt::format("{}.{} as {}", change.table, column, names.back()));
+      others.push_back(base::format("{}.{} as {}", change.table, column, names.back()));
     }
   }
   VARVE_ASSIGN(const auto refusal, replace_postgres_view(database, change, names));
@@ -108,17 +106,17 @@ Result<std::string> extend_postgres_view(Database& database, const ViewChange& c
     return std::unexpected(*refusal);  // a grant is all that it takes
   }
   if (refusal) {
-    return fmt::format(
+    return base::format(
         "your definition of the view {} stays as it is, because the feed cannot extend it "
         "({}); add the new column(s) yourself: {}{}",
-        change.view, refusal->message, fmt::join(change.added_columns, ", "),
+        change.view, refusal->message, base::join(change.added_columns, ", "),
         change.has_other_condition ? "; a new view would be: " + change.query : "");
   }
   if (others.empty()) {
     return "";
   }
-  return fmt::format("the view {} already has a column of that name, so it shows {}", change.view,
-                     fmt::join(others, " and "));
+  return base::format("the view {} already has a column of that name, so it shows {}", change.view,
+                      base::join(others, " and "));
 }
 
 }  // namespace
@@ -133,7 +131,7 @@ Result<std::string> change_view(Database& database, const ViewChange& change) {
     return extend_postgres_view(database, change, std::move(shown));
   }
   VARVE_TRY(database.run(
-      fmt::format("create view {} as {}", base::in_quotes(change.view), change.query)));
+      base::format("create view {} as {}", base::in_quotes(change.view), change.query)));
   return "";
 }
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "encoders/sqlite/sqlite_file.hpp"
 
-#include <fmt/format.h>
 #include <sqlite3.h>
 
 #include <cerrno>
@@ -10,6 +9,7 @@
 #include <utility>
 
 #include "base/allocated.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/library_versions.hpp"
 #include "base/text_coding.hpp"
@@ -151,25 +151,25 @@ struct SqliteFile::Impl {
     std::string values;
     for (const std::size_t at : request.columns) {
       const Field& field = request.schema->fields[at];
-      names += fmt::format("{}{}", names.empty() ? "" : ", ", base::in_quotes(field.name));
-      columns += fmt::format("{}{} {}", columns.empty() ? "" : ", ", base::in_quotes(field.name),
-                             request.declares_types ? model::sqlite_type(field.type) : "");
+      names += base::format("{}{}", names.empty() ? "" : ", ", base::in_quotes(field.name));
+      columns += base::format("{}{} {}", columns.empty() ? "" : ", ", base::in_quotes(field.name),
+                              request.declares_types ? model::sqlite_type(field.type) : "");
       values += values.empty() ? "?" : ", ?";
     }
     VARVE_TRY(
-        execute(fmt::format("begin; create table if not exists {} ({});"
-                            "create table if not exists {} (name TEXT primary key, value "
-                            "TEXT) without rowid; commit;",
-                            base::in_quotes(request.table), columns, k_notes_table)));
-    VARVE_ASSIGN(insert, prepare(fmt::format("insert into {} ({}) values ({})",
-                                             base::in_quotes(request.table), names, values)));
+        execute(base::format("begin; create table if not exists {} ({});"
+                             "create table if not exists {} (name TEXT primary key, value "
+                             "TEXT) without rowid; commit;",
+                             base::in_quotes(request.table), columns, k_notes_table)));
+    VARVE_ASSIGN(insert, prepare(base::format("insert into {} ({}) values ({})",
+                                              base::in_quotes(request.table), names, values)));
     VARVE_ASSIGN(note,
-                 prepare(fmt::format("insert or replace into {} values (?, ?)", k_notes_table)));
+                 prepare(base::format("insert or replace into {} values (?, ?)", k_notes_table)));
     return read_notes();
   }
 
   Result<void> read_notes() {
-    VARVE_ASSIGN(const Statement all, prepare(fmt::format("select * from {}", k_notes_table)));
+    VARVE_ASSIGN(const Statement all, prepare(base::format("select * from {}", k_notes_table)));
     const auto text = [&](int column) {
       const bool is_null = sqlite3_column_type(all.get(), column) == SQLITE_NULL;
       const auto* value = reinterpret_cast<const char*>(sqlite3_column_text(all.get(), column));
@@ -251,16 +251,16 @@ Result<void> SqliteFile::finish(const std::map<std::string, std::string>& notes,
   const SortingBeside sorting(impl_->request.path);
   for (const std::string& column : impl_->request.indexed) {
     const std::string& table = impl_->request.table;
-    VARVE_TRY(impl_->execute(fmt::format("create index {} on {} ({})",
-                                         base::in_quotes(table + "_" + column),
-                                         base::in_quotes(table), base::in_quotes(column))));
+    VARVE_TRY(impl_->execute(base::format("create index {} on {} ({})",
+                                          base::in_quotes(table + "_" + column),
+                                          base::in_quotes(table), base::in_quotes(column))));
   }
   if (!view.empty()) {
     VARVE_TRY(
-        impl_->execute(fmt::format("create view if not exists {} as select * from {}",
-                                   base::in_quotes(view), base::in_quotes(impl_->request.table))));
+        impl_->execute(base::format("create view if not exists {} as select * from {}",
+                                    base::in_quotes(view), base::in_quotes(impl_->request.table))));
   }
-  VARVE_TRY(impl_->execute(fmt::format("delete from {}", k_notes_table)));
+  VARVE_TRY(impl_->execute(base::format("delete from {}", k_notes_table)));
   VARVE_TRY(impl_->write_notes(notes));
   VARVE_TRY(impl_->commit());
   impl_->close();

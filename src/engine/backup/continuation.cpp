@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "engine/backup/continuation.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cstring>
 #include <iterator>
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/text_coding.hpp"
 #include "io/join.hpp"
 
@@ -39,7 +38,7 @@ Result<FilesOfCopy> files_of_copy(io::FileSystem& files, const std::string& stor
 std::uint64_t fingerprint_of(const Catalogue& catalogue, const FilesOfCopy& present) {
   std::string text = std::to_string(catalogue.history.backup);
   for (const auto& [path, file] : present) {
-    fmt::format_to(std::back_inserter(text), "\n{} {} {}", file.size_bytes, file.modified_ns, path);
+    text += base::format("\n{} {} {}", file.size_bytes, file.modified_ns, path);
   }
   return base::xxh3_64(base::as_bytes(text));
 }

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "engine/backup/earlier_backup.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
+#include "base/format.hpp"
 #include "io/hard_link.hpp"
 #include "io/join.hpp"
 
@@ -13,7 +12,7 @@ namespace varve::model {
 namespace {
 
 std::string source_stamp(const io::FileIdentity& source) {
-  return fmt::format("{}:{}:{}:", source.inode, source.modified_ns, source.changed_ns);
+  return base::format("{}:{}:{}:", source.inode, source.modified_ns, source.changed_ns);
 }
 
 // The directory of the file `path`, or null if that is `root` itself.
@@ -24,7 +23,7 @@ Result<std::unique_ptr<io::Directory>> folder_below(io::Directory& root, const s
 }  // namespace
 
 std::string backup_stamp(const io::FileIdentity& source, const io::FileIdentity& copy) {
-  return fmt::format("{}{}:{}", source_stamp(source), copy.inode, copy.modified_ns);
+  return base::format("{}{}:{}", source_stamp(source), copy.inode, copy.modified_ns);
 }
 
 Result<EarlierBackup> EarlierBackup::open(io::FileSystem& files, const std::string& directory,

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "engine/backup/intent.hpp"
 
-#include <fmt/format.h>
-
+#include "base/format.hpp"
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
 #include "model/effect.hpp"
@@ -13,14 +12,14 @@ namespace {
 
 std::string policy_change_text(const IntentChange& change) {
   if (const bool* const pauses = change.restored.as_bool(); pauses != nullptr) {
-    return *pauses ? fmt::format("queue {} is paused again", change.name)
-                   : fmt::format(
+    return *pauses ? base::format("queue {} is paused again", change.name)
+                   : base::format(
                          "the pause of queue {} ends; to keep it, run `varve job pause` "
                          "before you start a worker",
                          change.name);
   }
-  return fmt::format("the policy of queue {} changes: {} goes back from {} to {}", change.name,
-                     change.setting, change.now.text(), change.restored.text());
+  return base::format("the policy of queue {} changes: {} goes back from {} to {}", change.name,
+                      change.setting, change.now.text(), change.restored.text());
 }
 
 }  // namespace
@@ -54,21 +53,21 @@ Consequence consequence_of_intent(const IntentChange& change) {
     case IntentChange::Kind::consumer_kept:
       return consequence_of(
           "consumer_kept", Bound::exact, 1,
-          fmt::format("consumer {} is newer than the backup; it stays registered, and "
-                      "continues at the first record",
-                      change.name));
+          base::format("consumer {} is newer than the backup; it stays registered, and "
+                       "continues at the first record",
+                       change.name));
     case IntentChange::Kind::consumer_returns:
       return consequence_of(
           "consumer_returns", Bound::exact, 1,
-          fmt::format("consumer {} is registered again, so records wait for it; it may repeat "
-                      "those that it took after the backup",
-                      change.name));
+          base::format("consumer {} is registered again, so records wait for it; it may repeat "
+                       "those that it took after the backup",
+                       change.name));
     case IntentChange::Kind::consumer_repeats:
       return consequence_of(
           "records_repeat", Bound::at_least, 0,
-          fmt::format("consumer {} goes back to its place in the backup, so it may repeat "
-                      "records",
-                      change.name));
+          base::format("consumer {} goes back to its place in the backup, so it may repeat "
+                       "records",
+                       change.name));
     case IntentChange::Kind::consumers_unknown:
       return consequence_of(
           "consumers_unknown", Bound::at_least, 0,

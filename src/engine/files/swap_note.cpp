@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "engine/files/swap_note.hpp"
 
-#include <fmt/format.h>
-
 #include <array>
 #include <cerrno>
 
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 #include "engine/files/tree_walk.hpp"
 #include "io/join.hpp"
@@ -40,7 +39,7 @@ Result<void> remove_completely(io::Directory& parent, const std::string& name) {
 
 // Four fields, each followed by '/', which no name contains.
 Result<void> SwapNote::write(io::Directory& staging, io::Directory& parent) const {
-  const std::string text = fmt::format("{}/{}/{:d}/{}/", old_inode, new_inode, keep_old, aside);
+  const std::string text = base::format("{}/{}/{:d}/{}/", old_inode, new_inode, keep_old, aside);
   VARVE_ASSIGN(const auto file,
                staging.open_file(k_swap_note_name, io::OpenMode::create_exclusive));
   VARVE_TRY(file->write_at(base::as_bytes(text), 0));

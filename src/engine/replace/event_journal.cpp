@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "engine/replace/event_journal.hpp"
 
-#include <fmt/format.h>
 #include <simdjson.h>
 
 #include <algorithm>
@@ -15,6 +14,7 @@
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "base/json/json_parsed.hpp"
 #include "base/note_text.hpp"
 #include "engine/replace/legacy_notes.hpp"
@@ -90,7 +90,7 @@ std::optional<StoreEvent> event_of_line(std::string_view line) {
 
 std::string journal_beside(const std::string& store) {
   const io::SplitPath place = io::split_path(store);
-  return io::join(place.parent, fmt::format(".{}.{}", place.name, k_journal_name));
+  return io::join(place.parent, base::format(".{}.{}", place.name, k_journal_name));
 }
 
 std::string pending_journal(const std::string& store) {
@@ -246,7 +246,7 @@ Result<void> stage_journal(io::FileSystem& files, const std::string& staged,
                            std::vector<StoreEvent> events) {
   VARVE_ENSURE(!events.empty());
   VARVE_ASSIGN(events.back().birth, birth_at(files, keeps_directory ? store : staged));
-  events.back().id = fmt::format("{:016x}", base::xxh3_64(base::as_bytes(journal_text(events))));
+  events.back().id = base::format("{:016x}", base::xxh3_64(base::as_bytes(journal_text(events))));
   const std::string text = journal_text(events);
   VARVE_ASSIGN(const io::FileIdentity made, files.identity_of(staged));
   std::string like = staged;

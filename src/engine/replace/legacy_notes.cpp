@@ -5,7 +5,6 @@
 //   varve-placed-1 BIRTH LOSSY-TIME [REVIEW] CRC-32
 #include "engine/replace/legacy_notes.hpp"
 
-#include <fmt/format.h>
 #include <fnmatch.h>
 
 #include <algorithm>
@@ -16,6 +15,7 @@
 
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "base/words.hpp"
@@ -61,7 +61,7 @@ Result<std::vector<std::string>> words_of_note(io::FileSystem& files, const std:
   const std::string text = note.value_or("");
   const std::string line = text.substr(0, text.rfind(' '));
   std::vector<std::string> words = base::split_words(line);
-  if (fmt::format("{} {:08x}\n", line, base::crc32(base::as_bytes(line))) != text ||
+  if (base::format("{} {:08x}\n", line, base::crc32(base::as_bytes(line))) != text ||
       words.size() < min_words || words.front() != tag) {
     words.clear();
   }
@@ -73,7 +73,7 @@ Result<void> add_originals(io::FileSystem& files, const std::string& folder,
   VARVE_ASSIGN(const auto names, names_in_folder(files, folder));
   for (const std::string& name : names) {
     for (const std::string_view verb : {"salvage", "restore"}) {
-      const std::string prefix = fmt::format("{}.before-{}-", stem, verb);
+      const std::string prefix = base::format("{}.before-{}-", stem, verb);
       const std::string time = name.starts_with(prefix) ? name.substr(prefix.size()) : "";
       const std::string count = time.substr(time.find('Z') + 1);  // of a second one: -2
       if (end_of_second(time) != 0 &&

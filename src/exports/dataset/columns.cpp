@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "exports/dataset/columns.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "engine/function_sink.hpp"
 
@@ -42,9 +40,9 @@ class Widening {
     const auto is_wanted = [&](const auto& name) { return std::ranges::count(wanted_, name) != 0; };
     if (!std::ranges::all_of(columns, is_wanted)) {
       return usage_error(
-          fmt::format("{}/{} has columns that this export lacks; repeat the command "
-                      "that added them",
-                      file.partition, file.name));
+          base::format("{}/{} has columns that this export lacks; repeat the command "
+                       "that added them",
+                       file.partition, file.name));
     }
     if (columns != present_ || seqs_.size() >= k_max_widened_rows) {
       VARVE_TRY(flush());
@@ -69,10 +67,10 @@ class Widening {
     for (const auto& [file, rows] : std::exchange(files_, {})) {
       VARVE_ASSIGN(auto part, DatasetPart::open(database_, directory_.open_file(file)));
       VARVE_ASSIGN(const std::string whole, part.table());
-      const std::string query = fmt::format(
+      const std::string query = base::format(
           "SELECT {} FROM {} kept LEFT JOIN gained ON kept.seq = gained.seq ORDER BY "
           "kept.file_row_number",
-          fmt::join(columns, ", "), whole);
+          base::join(columns, ", "), whole);
       VARVE_ASSIGN(const std::string wider, encode_part(database_, query, rows, layout_));
       VARVE_TRY(directory_.replace(file, wider));
     }
@@ -102,7 +100,7 @@ class Widening {
     const auto store = [&](const char* statement) {
       return rows.flush([&](const std::string&, std::string_view content) -> Result<void> {
         VARVE_ASSIGN(const auto memory, output::MemoryFile::create(content));
-        return database_.run(fmt::format(fmt::runtime(statement), memory->literal()));
+        return database_.run(base::format_runtime(statement, memory->literal()));
       });
     };
     constexpr const char* k_insert = "INSERT INTO gained FROM read_parquet({})";
@@ -182,8 +180,8 @@ Result<void> widen_dataset(const ExportJob& job, const ScanRequest& request,
   VARVE_TRY(widening.flush());
   if (widening.absent_rows > 0) {
     job.observer.warn(
-        fmt::format("the new columns are null in {} row(s) that the store no longer has",
-                    widening.absent_rows));
+        base::format("the new columns are null in {} row(s) that the store no longer has",
+                     widening.absent_rows));
   }
   return directory.set_note(k_widening_note, false);
 }

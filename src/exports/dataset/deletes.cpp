@@ -5,14 +5,12 @@
 // 4. Repeat for the deletions that did not fit in memory, and then move the place.
 #include "exports/dataset/deletes.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <set>
 #include <utility>
 
 #include "base/article.hpp"
+#include "base/format.hpp"
 #include "exports/dataset/deletion_set.hpp"
 #include "exports/dataset/part.hpp"
 #include "model/descriptor.hpp"
@@ -59,16 +57,16 @@ Result<void> clean_files(const ExportJob& job, const output::DatasetLayout& layo
 
 Result<void> check_deletable(const ExportJob& job, const output::DatasetLayout& layout) {
   if (job.format.descriptor().scan_deletions == nullptr) {
-    return usage_error(fmt::format("--apply-deletes does not apply to {} store",
-                                   base::with_article(job.format.name())));
+    return usage_error(base::format("--apply-deletes does not apply to {} store",
+                                    base::with_article(job.format.name())));
   }
   const Schema& schema = job.view.schema(job.face);
   const std::vector<std::string> names = uri_columns(schema);
   if (std::ranges::count(layout.columns, static_cast<std::size_t>(schema.find("seq"))) == 0 ||
       !std::ranges::all_of(names,
                            [&](const auto& name) { return in_dataset(schema, layout, name); })) {
-    return usage_error(fmt::format("--apply-deletes needs a dataset with the columns seq, {}",
-                                   fmt::join(names, ", ")));
+    return usage_error(base::format("--apply-deletes needs a dataset with the columns seq, {}",
+                                    base::join(names, ", ")));
   }
   return {};
 }

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "exports/dataset/directory.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -10,6 +8,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "engine/tree_copy.hpp"
@@ -30,9 +29,9 @@ constexpr std::string_view k_part_prefix = "part-";
 constexpr std::string_view k_part_suffix = ".parquet";
 
 std::string marker_name(const DatasetState& state) {
-  return fmt::format("{}{}.{}.{}.{}.{}.{:d}{}", k_marker_prefix, state.options, state.commits,
-                     state.rows, state.last_seq, state.check, state.has_gaps,
-                     state.cursor ? "." + state.cursor->text() : "");
+  return base::format("{}{}.{}.{}.{}.{}.{:d}{}", k_marker_prefix, state.options, state.commits,
+                      state.rows, state.last_seq, state.check, state.has_gaps,
+                      state.cursor ? "." + state.cursor->text() : "");
 }
 
 // Removes the prefix and `count` numbers, each up to a dot, from `rest`. A malformed one is 0.
@@ -49,7 +48,7 @@ std::array<std::uint64_t, count> take_numbers(std::string_view prefix, std::stri
 }
 
 std::string deletes_name(const DeletesPlace& place) {
-  return fmt::format("{}{}.{}.{}", k_deletes_prefix, place.seq, place.commits, place.digest);
+  return base::format("{}{}.{}.{}", k_deletes_prefix, place.seq, place.commits, place.digest);
 }
 
 // The earliest place, if a copy over the dataset has left several.
@@ -86,7 +85,7 @@ std::optional<DatasetState> parse_marker(std::string_view name) {
 
 std::string gap_name(const model::Gap& gap) {
   const auto bound = [](const auto& value) { return value ? std::to_string(*value) : ""; };
-  return fmt::format("{}{}-{}", k_gap_prefix, bound(gap.first), bound(gap.last));
+  return base::format("{}{}-{}", k_gap_prefix, bound(gap.first), bound(gap.last));
 }
 
 std::optional<model::Gap> parse_gap_name(std::string_view name) {
@@ -99,7 +98,7 @@ std::optional<model::Gap> parse_gap_name(std::string_view name) {
 }
 
 std::string part_name(std::uint64_t commit) {
-  return fmt::format("{}{:08}{}", k_part_prefix, commit, k_part_suffix);
+  return base::format("{}{:08}{}", k_part_prefix, commit, k_part_suffix);
 }
 
 // True for a file of a commit that was not completed, and for a staging file.
@@ -458,7 +457,7 @@ Result<void> DatasetDirectory::remove(const DatasetFile& file) {
 Result<void> DatasetDirectory::change_options(std::uint64_t options,
                                               std::optional<std::int64_t> until_us) {
   options_ = options;
-  until_name_ = until_us ? fmt::format("{}{}", k_until_prefix, *until_us) : "";
+  until_name_ = until_us ? base::format("{}{}", k_until_prefix, *until_us) : "";
   return !until_us || root_->identity_of(until_name_) ? Result<void>()
                                                       : create_note(*root_, until_name_);
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `export --partition-by`: a Hive-style Parquet dataset that later runs extend.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <optional>
 #include <utility>
 
+#include "base/format.hpp"
 #include "encoders/column_traits.hpp"
 #include "engine/function_sink.hpp"
 #include "exports/dataset/columns.hpp"
@@ -189,7 +189,7 @@ Result<void> warn_of_skipped_deletes(const ExportJob& job,
   }
   VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(job.view));
   if (applied.commits != directory.state().commits && extent.first > applied.seq + 1) {
-    job.observer.warn(fmt::format(
+    job.observer.warn(base::format(
         "the deletions from seq {} to {} were removed from the store before a run applied them, "
         "so the dataset may keep deleted records",
         applied.seq + 1, extent.first - 1));

@@ -8,13 +8,12 @@
 // the old value excluded are therefore added first, in one commit that also records the new value.
 #include "exports/dataset/growth.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <bit>
 #include <functional>
 #include <utility>
 
+#include "base/format.hpp"
 #include "engine/function_sink.hpp"
 #include "exports/dataset/deletes.hpp"
 #include "exports/dataset/rebuild.hpp"
@@ -211,7 +210,7 @@ class DatasetExport final : public BatchSink, public FindingSink {
 
   Result<ScanSummary> read_again(const ScanRequest& asked, bool recognised = false) {
     ScanRequest request = asked;
-    const ExportMark mark{before_.rows, fmt::format("{:016x}", before_.check)};
+    const ExportMark mark{before_.rows, base::format("{:016x}", before_.check)};
     ResumingSink sink(*this, request, {.from = mark, .keep = {}, .recognised = recognised});
     note_place_ = [&] {
       state_.check = sink.digest().value();

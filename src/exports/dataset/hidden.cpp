@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "exports/dataset/hidden.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
@@ -11,6 +9,7 @@
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/words.hpp"
 #include "engine/files/tree_walk.hpp"
 #include "io/publish.hpp"
@@ -38,7 +37,7 @@ std::string normal_directory(const std::string& path) {
 }
 
 std::string with_hash_line(std::string_view text) {
-  return fmt::format("{}\n{}", base::xxh3_64(base::as_bytes(text)), text);
+  return base::format("{}\n{}", base::xxh3_64(base::as_bytes(text)), text);
 }
 
 }  // namespace
@@ -80,7 +79,7 @@ Result<void> HiddenRows::check_place(const ExportJob& job, bool active_only) {
 Result<std::string> HiddenRows::create(const ExportJob& job) {
   std::uint64_t number = 0;
   job.environment.random(std::as_writable_bytes(std::span(&number, 1)));
-  std::string id = fmt::format("{:016x}", number);
+  std::string id = base::format("{:016x}", number);
   VARVE_ASSIGN(const auto made, job.files.make_directories(path_of(job, id)));
   VARVE_TRY(io::publish_bytes(*made, k_hidden_accounts, base::as_bytes(with_hash_line("0\n")),
                               io::Replace::yes, job.environment));
@@ -125,7 +124,7 @@ Result<void> HiddenRows::open(const std::string& id, ScanRequest request) {
   std::string known = id_of(output::read_dataset_summary(job_.files, job_.options.output));
   known = known.empty() ? id : known;
   if (auto read = read_accounts(known); !read) {
-    read.error().message += fmt::format(
+    read.error().message += base::format(
         "; this directory has the rows of the dataset's hidden accounts, so put it back, or remove "
         "the dataset's file _varve.{}{} to continue without them; if it was moved, name its parent "
         "with --hidden-dir",
@@ -142,9 +141,9 @@ Result<void> HiddenRows::open(const std::string& id, ScanRequest request) {
   VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(job_.view));
   if (has_rows && extent.first_segment > 0U && extent.first > seq_ + 1) {
     job_.observer.warn(
-        fmt::format("the store starts at seq {}, so the dataset may have missed "
-                    "takedowns and returns before that",
-                    extent.first));
+        base::format("the store starts at seq {}, so the dataset may have missed "
+                     "takedowns and returns before that",
+                     extent.first));
   }
   request.predicate.seq_first = seq_ + 1;
   request.options[model::k_statuses_option] = "1";
@@ -192,7 +191,7 @@ Result<void> HiddenRows::move_rows(output::DuckdbDatabase& database,
   }
   VARVE_ASSIGN(const std::string whole, source.table());
   std::string query =
-      fmt::format("SELECT * FROM {} WHERE {}", whole, is_among("file_row_number", moved.rows));
+      base::format("SELECT * FROM {} WHERE {}", whole, is_among("file_row_number", moved.rows));
   std::uint64_t rows = seqs.size();
   const output::DatasetFile to{from.partition, from.name, !from.hidden};
   auto target = DatasetPart::open(database, directory_.open_file(to));
@@ -204,7 +203,7 @@ Result<void> HiddenRows::move_rows(output::DuckdbDatabase& database,
     rows += others.size();
     VARVE_ASSIGN(const std::string existing, target->table());
     query +=
-        fmt::format(" UNION ALL SELECT * FROM {} WHERE NOT {}", existing, is_among("seq", seqs));
+        base::format(" UNION ALL SELECT * FROM {} WHERE NOT {}", existing, is_among("seq", seqs));
   } else if (target.error().system_errno != ENOENT) {
     return std::unexpected(target.error());
   }

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "exports/dataset/part.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <array>
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 #include "base/reasons.hpp"
@@ -24,13 +22,13 @@ std::string key_expressions(const Schema& schema, const output::DatasetLayout& l
   // A column that partitions the dataset is a constant of the file.
   const auto column = [&](const std::string& name) {
     const auto value = output::partition_value(layout.keys, partition, name);
-    return value ? fmt::format("url_decode({})", base::in_quotes(*value, '\'')) : name;
+    return value ? base::format("url_decode({})", base::in_quotes(*value, '\'')) : name;
   };
   std::vector<std::string> parts = uri_columns(schema);
   std::ranges::transform(parts, parts.begin(), column);
-  return fmt::format("coalesce({}{}, ''), seq::UBIGINT, file_row_number::UBIGINT, {} = 'delete'",
-                     parts.size() == 1 ? "" : "'at://' || ", fmt::join(parts, " || '/' || "),
-                     in_dataset(schema, layout, "kind") ? column("kind") : "''");
+  return base::format("coalesce({}{}, ''), seq::UBIGINT, file_row_number::UBIGINT, {} = 'delete'",
+                      parts.size() == 1 ? "" : "'at://' || ", base::join(parts, " || '/' || "),
+                      in_dataset(schema, layout, "kind") ? column("kind") : "''");
 }
 
 template <class Value>
@@ -78,16 +76,16 @@ bool in_dataset(const Schema& schema, const output::DatasetLayout& layout,
 }
 
 std::string is_among(std::string_view expression, const std::vector<std::uint64_t>& numbers) {
-  return fmt::format("{}::UBIGINT IN (SELECT unnest('[{}]'::UBIGINT[]))", expression,
-                     fmt::join(numbers, ","));
+  return base::format("{}::UBIGINT IN (SELECT unnest('[{}]'::UBIGINT[]))", expression,
+                      base::join(numbers, ","));
 }
 
 Result<std::string> encode_part(output::DuckdbDatabase& database, const std::string& query,
                                 std::uint64_t rows, const output::DatasetLayout& layout) {
   VARVE_ASSIGN(const auto copy, output::MemoryFile::create());
   VARVE_TRY(
-      database.run(fmt::format("COPY ({}) TO {} ({}, ROW_GROUP_SIZE {})", query, copy->literal(),
-                               output::k_parquet_options, layout.row_group_rows)));
+      database.run(base::format("COPY ({}) TO {} ({}, ROW_GROUP_SIZE {})", query, copy->literal(),
+                                output::k_parquet_options, layout.row_group_rows)));
   VARVE_ASSIGN(const std::string encoded, copy->content());
   output::StringSink out;
   output::ParquetFile file(out);
@@ -136,11 +134,11 @@ Result<void> DatasetPart::load(std::uint64_t offset, std::uint64_t length) {
 }
 
 Result<void> DatasetPart::load_columns(const std::vector<std::string>& names) {
-  const std::string ranges = fmt::format(
+  const std::string ranges = base::format(
       "SELECT coalesce(nullif(dictionary_page_offset, 0), data_page_offset, 0)::UBIGINT, "
       "coalesce(total_compressed_size, 0)::UBIGINT FROM parquet_metadata({}) "
       "WHERE path_in_schema IN ('{}')",
-      memory_->literal(), fmt::join(names, "', '"));
+      memory_->literal(), base::join(names, "', '"));
   Result<void> loaded;
   VARVE_TRY(for_each_chunk(*database_, ranges, [&](output::DuckdbHandle chunk, std::size_t rows) {
     for (std::size_t row = 0; row < rows && loaded; ++row) {
@@ -152,7 +150,7 @@ Result<void> DatasetPart::load_columns(const std::vector<std::string>& names) {
 }
 
 std::string DatasetPart::source() const {
-  return fmt::format("read_parquet({}, hive_partitioning = false)", memory_->literal());
+  return base::format("read_parquet({}, hive_partitioning = false)", memory_->literal());
 }
 
 Result<std::string> DatasetPart::table() {
@@ -203,7 +201,8 @@ Result<DatasetPart::Selection> DatasetPart::select(const Schema& schema,
   };
   VARVE_TRY(for_each_chunk(
       *database_,
-      fmt::format("SELECT {} FROM {}", key_expressions(schema, layout, partition), source()), add));
+      base::format("SELECT {} FROM {}", key_expressions(schema, layout, partition), source()),
+      add));
   return found;
 }
 
@@ -214,8 +213,8 @@ Result<void> DatasetPart::drop(const Selection& selected, const output::DatasetL
     return directory.remove(name);
   }
   VARVE_ASSIGN(const std::string whole, table());
-  const std::string query = fmt::format("SELECT * FROM {} WHERE NOT {} ORDER BY file_row_number",
-                                        whole, is_among("file_row_number", selected.rows));
+  const std::string query = base::format("SELECT * FROM {} WHERE NOT {} ORDER BY file_row_number",
+                                         whole, is_among("file_row_number", selected.rows));
   VARVE_ASSIGN(const std::string rest,
                encode_part(*database_, query, selected.all - selected.rows.size(), layout));
   return directory.replace(name, rest);

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "exports/dataset/rebuild.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
+#include "base/format.hpp"
 #include "engine/replace/replace_whole.hpp"
 #include "exports/dataset/hidden.hpp"
 
@@ -42,7 +41,7 @@ Result<std::string> count_rows_beyond(const ExportJob& job, const output::Datase
       lost += std::ranges::count_if(seqs, is_lost);
     }
   }
-  return lost == 0 ? "" : fmt::format("{} of the dataset's {} rows", lost, all);
+  return lost == 0 ? "" : base::format("{} of the dataset's {} rows", lost, all);
 }
 
 }  // namespace
@@ -59,7 +58,7 @@ std::string rows_beyond_store(const ExportJob& job, bool is_other_log) {
        extent->holes.empty())) {
     return {};
   }
-  const std::string unknown = fmt::format("up to {} rows of the dataset", dataset->state.rows);
+  const std::string unknown = base::format("up to {} rows of the dataset", dataset->state.rows);
   std::string rows =
       job.format.has_seq() ? count_rows_beyond(job, *dataset, *extent).value_or(unknown) : unknown;
   if (is_other_log && rows != unknown) {  // an equal seq may be another row

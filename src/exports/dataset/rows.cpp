@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "exports/dataset/rows.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <ctime>
 #include <iterator>
@@ -10,6 +8,7 @@
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/ordered_work.hpp"
 #include "base/text_coding.hpp"
 #include "encoders/arrow/arrow_ipc.hpp"
@@ -43,8 +42,7 @@ void append_day(std::string& out, std::int64_t microseconds) {
   const std::time_t seconds = microseconds / 1'000'000 - (microseconds % 1'000'000 < 0 ? 1 : 0);
   std::tm date{};
   ::gmtime_r(&seconds, &date);
-  fmt::format_to(std::back_inserter(out), "{:04}-{:02}-{:02}", date.tm_year + 1900, date.tm_mon + 1,
-                 date.tm_mday);
+  out += base::format("{:04}-{:02}-{:02}", date.tm_year + 1900, date.tm_mon + 1, date.tm_mday);
 }
 
 // Appends whole characters while `out` has at most `max_size` bytes. False if some were left out.
@@ -59,7 +57,7 @@ bool append_percent_encoded(std::string& out, std::string_view utf8, std::size_t
         c == '-' || c == '_') {
       out += c;
     } else {
-      fmt::format_to(std::back_inserter(out), "%{:02X}", byte);
+      out += base::format("%{:02X}", byte);
     }
     if (out.size() > max_size) {
       out.resize(character_start);
@@ -77,7 +75,7 @@ bool append_partition_text(std::string& out, std::string_view value, std::size_t
   if (append_percent_encoded(out, text, max_size)) {
     return true;
   }
-  const std::string hash = fmt::format("~{:016x}", base::xxh3_64(base::as_bytes(value)));
+  const std::string hash = base::format("~{:016x}", base::xxh3_64(base::as_bytes(value)));
   out.resize(start);
   append_percent_encoded(out, text, max_size - hash.size());
   out += hash;

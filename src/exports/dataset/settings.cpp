@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "exports/dataset/settings.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <bit>
 
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 #include "exports/dataset/columns.hpp"
 #include "exports/export_resume.hpp"
@@ -99,7 +98,7 @@ DatasetSettings existing_settings(const ExportJob& job, const ScanRequest& reque
 
 std::string DatasetType::note() const {
   constexpr std::size_t k_max_note_bytes = 240;  // of a file's name
-  const std::string text = fmt::format("{}{}.{}", k_type_note, table, collection);
+  const std::string text = base::format("{}{}.{}", k_type_note, table, collection);
   return table.empty() || text.size() > k_max_note_bytes ? "" : text;
 }
 
@@ -126,9 +125,9 @@ Result<DatasetType> dataset_type(const ExportJob& job, const ScanRequest& reques
       return stored;
     }
     return fail(ErrorCode::invalid_argument, model::k_table_option,
-                fmt::format("this dataset has records of {0}, but the table {1} has those of {2}; "
-                            "pass --table {0} to continue it",
-                            stored.collection, wanted.table, wanted.collection),
+                base::format("this dataset has records of {0}, but the table {1} has those of {2}; "
+                             "pass --table {0} to continue it",
+                             stored.collection, wanted.table, wanted.collection),
                 job.options.output);
   }
   return wanted;
@@ -145,9 +144,9 @@ Result<void> check_until(const ExportJob& job, std::optional<std::int64_t> earli
     base::append_rfc3339(was, *earlier);
   }
   return fail(ErrorCode::invalid_argument, "resume",
-              fmt::format("this dataset was written {}, and --until can {}; repeat that, or pass "
-                          "--force to rebuild the dataset",
-                          was, may_move ? "only move forward" : "move only in a numbered log"),
+              base::format("this dataset was written {}, and --until can {}; repeat that, or pass "
+                           "--force to rebuild the dataset",
+                           was, may_move ? "only move forward" : "move only in a numbered log"),
               job.options.output);
 }
 

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/admin/salvage_gaps.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <map>
 #include <ranges>
 
+#include "base/format.hpp"
 #include "engine/salvage_context.hpp"
 #include "jss/admin/salvage_bounds.hpp"
 #include "jss/read/deep_verify.hpp"
@@ -417,9 +416,9 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
     model::add_consequence(
         report, model::consequence_of(
                     "records_lost", is_unknown ? Bound::at_least : Bound::exact, lost,
-                    fmt::format("{}{} {} be missing; if one is a deletion, its record stays live",
-                                is_unknown && lost != 0 ? "at least " : "", amount,
-                                lost != 0 || report.unknown_records != 0 ? "will" : "may")));
+                    base::format("{}{} {} be missing; if one is a deletion, its record stays live",
+                                 is_unknown && lost != 0 ? "at least " : "", amount,
+                                 lost != 0 || report.unknown_records != 0 ? "will" : "may")));
   } else if (report.verdict == Verdict::torn && gaps.empty()) {
     model::add_consequence(report, unfinished_end());
   }
@@ -433,7 +432,7 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
         report,
         model::consequence_of(
             "gaps", Bound::exact, count,
-            fmt::format(
+            base::format(
                 "the archive will list {}, before which followers and exporters stop until "
                 "you pass --allow-gap{}",
                 model::count_of(count, "new gap"),

@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/lexicon/catalog.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <map>
 #include <optional>
 #include <set>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/words.hpp"
 #include "jss/lexicon/json_parts.hpp"
 #include "jss/lexicon/lexicon_table.hpp"
@@ -174,9 +172,9 @@ class CatalogBuilder {
 
   static std::unexpected<Error> unusable_name(const NamedType& one) {
     return fail(ErrorCode::invalid_argument, model::k_table_option,
-                fmt::format("--table {}={}: the name is reserved or used twice, or has more than "
-                            "lower-case letters, digits and underscores",
-                            one.name, one.type));
+                base::format("--table {}={}: the name is reserved or used twice, or has more than "
+                             "lower-case letters, digits and underscores",
+                             one.name, one.type));
   }
 
   void warn_of_second_files() {
@@ -184,7 +182,7 @@ class CatalogBuilder {
     for (const LexiconDocument& document : documents_) {
       const LexiconDocument& first = *firsts.emplace(document.id, &document).first->second;
       if (first.json != document.json) {
-        catalog_.warnings.push_back(fmt::format(
+        catalog_.warnings.push_back(base::format(
             "{} and {} define {} differently, and the former counts; remove one of them{}",
             first.path, document.path, document.id,
             catalog_.is_app ? ", or name the earlier version with --also-valid" : ""));
@@ -199,9 +197,9 @@ class CatalogBuilder {
       for (const LexiconPath& given : *paths) {
         const std::size_t named = std::min(given.skipped.size(), k_max_named_files);
         if (named != 0) {
-          warnings.insert(fmt::format("skipped what is not a lexicon: {}{}",
-                                      fmt::join(std::span(given.skipped).first(named), ", "),
-                                      named < given.skipped.size() ? " and more" : ""));
+          warnings.insert(base::format("skipped what is not a lexicon: {}{}",
+                                       base::join(std::span(given.skipped).first(named), ", "),
+                                       named < given.skipped.size() ? " and more" : ""));
         }
       }
     }
@@ -324,10 +322,10 @@ std::shared_ptr<const TableCatalog> stored_catalog(const std::string& archive) {
   }
   return std::make_shared<const TableCatalog>(TableCatalog{
       builtin_tables(),
-      {fmt::format("{}/{} {}, so the application's tables are missing; `varve feed` writes "
-                   "it again at its next start, or pass --lexicon",
-                   place->directory->path(), k_lexicon_note_name,
-                   text ? "is damaged or of a later release" : "cannot be read")}});
+      {base::format("{}/{} {}, so the application's tables are missing; `varve feed` writes "
+                    "it again at its next start, or pass --lexicon",
+                    place->directory->path(), k_lexicon_note_name,
+                    text ? "is damaged or of a later release" : "cannot be read")}});
 }
 
 }  // namespace
@@ -351,7 +349,7 @@ Result<std::shared_ptr<const TableCatalog>> TableCatalog::read(const TableOption
 }
 
 std::string NameClash::warning(std::string_view options) const {
-  return fmt::format(
+  return base::format(
       "{} and {} have the same short name; unless they already have names, {} is the table of the "
       "former, and {} that of the latter; to end this warning, pass {}",
       former.type, latter.type, former.name, latter.name, options);
@@ -361,7 +359,7 @@ std::vector<std::string> TableCatalog::all_warnings() const {
   std::vector<std::string> all = warnings;
   for (const NameClash& clash : clashes) {
     all.push_back(
-        clash.warning(fmt::format("--table {}={}", clash.former.name, clash.former.type)));
+        clash.warning(base::format("--table {}={}", clash.former.name, clash.former.type)));
   }
   return all;
 }

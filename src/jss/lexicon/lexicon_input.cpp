@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/lexicon/lexicon_input.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <cstdint>
 #include <map>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/mutex.hpp"
 #include "io/text/text_file.hpp"
 #include "model/option_values.hpp"
@@ -84,9 +82,9 @@ std::unexpected<Error> with_folder_advice(Error error, const std::string& path) 
   if (root.has_other_json && !root.has_own_lexicons && !root.folders.empty()) {
     root.folders.resize(std::min(root.folders.size(), k_max_named_folders));
     error.message +=
-        fmt::format("; move that file away, or pass only {} the lexicons: {}",
-                    root.folders.size() == 1 ? "the folder that has" : "the folders that have",
-                    fmt::join(root.folders, " and "));
+        base::format("; move that file away, or pass only {} the lexicons: {}",
+                     root.folders.size() == 1 ? "the folder that has" : "the folders that have",
+                     base::join(root.folders, " and "));
   }
   return std::unexpected(std::move(error));
 }

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/lexicon/lexicon_table.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "base/format.hpp"
 #include "base/words.hpp"
 #include "jss/lexicon/json_parts.hpp"
 #include "jss/payload/dag_cbor_encode.hpp"
@@ -208,8 +207,8 @@ Result<TableSpec> lexicon_table(std::string name, const LexiconDocument& documen
                        document.path);
   }
   if (properties->size() > k_max_lexicon_columns) {
-    return bad_lexicon(fmt::format("{} has {} properties, and the limit is {}", document.id,
-                                   properties->size(), k_max_lexicon_columns),
+    return bad_lexicon(base::format("{} has {} properties, and the limit is {}", document.id,
+                                    properties->size(), k_max_lexicon_columns),
                        document.path);
   }
   TableSpec table = plain_table(std::move(name), document.id);

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/lexicon/rules.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <cmath>
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "jss/lexicon/json_parts.hpp"
 
 namespace varve::jss {
@@ -155,8 +154,8 @@ Rules::Rules(const LexiconDocuments& documents) {
       definition.rule = compile(node["type"].text() == "record" ? node["record"] : node,
                                 document.id, "", 0, definition);
       for (const std::string& key : definition.unread) {
-        warnings_.push_back(fmt::format("{}: {}{} has a value of the wrong type, which is ignored",
-                                        document.path, name, key));
+        warnings_.push_back(base::format("{}: {}{} has a value of the wrong type, which is ignored",
+                                         document.path, name, key));
       }
       definitions_.emplace(absolute_name(document.id, std::string("#").append(name)),
                            std::move(definition));
@@ -173,7 +172,7 @@ std::size_t Rules::compile(const NoteValue& node, std::string_view id, const std
     return 0;
   }
   for (const std::string& key : constraints.unread) {
-    owner.unread.insert(fmt::format("{}.{}", place, key));
+    owner.unread.insert(base::format("{}.{}", place, key));
   }
   // Release 0.8 ignored such a number, so the rows that it has checked must be checked again.
   owner.digest += constraints.has_converted ? 1 : 0;
@@ -196,7 +195,7 @@ std::size_t Rules::compile(const NoteValue& node, std::string_view id, const std
       if (seen.insert(name).second) {
         rule.parts.push_back(
             {std::string(name),
-             compile(property, id, fmt::format("{}.{}", place, name), depth + 1, owner),
+             compile(property, id, base::format("{}.{}", place, name), depth + 1, owner),
              required.contains(name), nullable.contains(name)});
       }
     }

@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/lexicon/table_versions.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "jss/lexicon/json_parts.hpp"
 #include "jss/lexicon/lexicon_table.hpp"
 #include "jss/lexicon/validator.hpp"
@@ -29,7 +27,7 @@ std::string version_text(const Rules& rules, const std::string& type) {
       documents.emplace_back(document->json);
     }
   }
-  return fmt::format("[{}]", fmt::join(documents, ","));
+  return base::format("[{}]", base::join(documents, ","));
 }
 
 std::string_view stored_type_name(FieldColumn::Type type) {
@@ -97,8 +95,8 @@ std::string digest_of_versions(const TableSpec& table,
       }
     }
   }
-  const std::string rest = fmt::to_string(fmt::join(others, " "));
-  return others.empty() ? own : fmt::format("{}{:016x}", own, base::xxh3_64(base::as_bytes(rest)));
+  const std::string rest = base::join(others, " ");
+  return others.empty() ? own : base::format("{}{:016x}", own, base::xxh3_64(base::as_bytes(rest)));
 }
 
 }  // namespace
@@ -114,12 +112,12 @@ std::string versions_text(const TableSpec& table) {
       versions.push_back(std::move(text));
     }
   }
-  return fmt::format("[{}]", fmt::join(versions, ","));
+  return base::format("[{}]", base::join(versions, ","));
 }
 
 RuleVersions parse_versions(std::string_view type, std::string_view text) {
   NoteJson reader;
-  const auto root = reader.parse(fmt::format(R"({{"versions":{}}})", text));
+  const auto root = reader.parse(base::format(R"({{"versions":{}}})", text));
   if (!root) {
     return {};
   }
@@ -145,9 +143,9 @@ model::TableDefinition table_definition(const TableSpec& table) {
   for (const auto* const columns : {&table.columns, &table.on_request}) {
     for (const FieldColumn& column : *columns) {
       const std::string path =
-          column.paths.empty() ? "" : fmt::format("/{}", fmt::join(column.paths.front(), "/"));
+          column.paths.empty() ? "" : base::format("/{}", base::join(column.paths.front(), "/"));
       definition.fields.push_back(
-          {fmt::format("{:016x}", base::xxh3_64(base::as_bytes(path))), column.is_reference});
+          {base::format("{:016x}", base::xxh3_64(base::as_bytes(path))), column.is_reference});
     }
   }
   return definition;

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/lexicon/validator.hpp"
 
-#include <fmt/format.h>
-
 #include <bit>
 #include <cmath>
 #include <cstdint>
@@ -12,6 +10,7 @@
 #include <vector>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "jss/lexicon/graphemes.hpp"
 #include "jss/payload/cbor_item.hpp"
 
@@ -88,7 +87,7 @@ class RecordCheck {
     }
     if (depth == k_max_record_depth) {
       is_too_deep_ = true;
-      return reject(fmt::format("nested more than {} levels deep", k_max_record_depth));
+      return reject(base::format("nested more than {} levels deep", k_max_record_depth));
     }
     return rule.kind == Rule::Kind::object ? check_object(rule, item, depth + 1)
                                            : check_array(rule, item, depth + 1);
@@ -108,9 +107,9 @@ class RecordCheck {
   bool check_range(const Rule::Range& range, std::int64_t value, std::string_view unit) {
     if (value < range.least) {
       return reject(
-          fmt::format("{} than {}{}", unit.empty() ? "less" : "fewer", range.least, unit));
+          base::format("{} than {}{}", unit.empty() ? "less" : "fewer", range.least, unit));
     }
-    return value <= range.most || reject(fmt::format("more than {}{}", range.most, unit));
+    return value <= range.most || reject(base::format("more than {}{}", range.most, unit));
   }
 
   bool check_choice(const Rule& rule, std::string_view value) {
@@ -129,7 +128,7 @@ class RecordCheck {
       return false;
     }
     return rule.format == nullptr || rule.format->accepts(text) ||
-           reject(fmt::format("not a valid {}", rule.format->name));
+           reject(base::format("not a valid {}", rule.format->name));
   }
 
   bool check_leaf(const Rule& rule, CborItem item) {
@@ -140,7 +139,7 @@ class RecordCheck {
       }
       case Rule::Kind::integer: {
         const auto number = integer_value(item);
-        return number ? check_choice(rule, fmt::format_int(*number).c_str()) &&
+        return number ? check_choice(rule, std::to_string(*number)) &&
                             check_range(rule.range, *number, "")
                       : reject("not an integer");
       }
@@ -173,7 +172,7 @@ class RecordCheck {
     const Rule& of_items = rules_.rule(rule.parts.front().rule);
     for (std::uint64_t i = 0; i < head.value; ++i) {
       if (!check(of_items, item, depth)) {
-        return reject_within(fmt::format("[{}]", i));
+        return reject_within(base::format("[{}]", i));
       }
     }
     return true;
@@ -231,28 +230,28 @@ class RecordCheck {
 std::string find_wrong_key(std::string_view wanted, std::string_view key) {
   constexpr std::string_view k_literal = "literal:";
   if (wanted.starts_with(k_literal) && key != wanted.substr(k_literal.size())) {
-    return fmt::format("the record key is not {}", wanted.substr(k_literal.size()));
+    return base::format("the record key is not {}", wanted.substr(k_literal.size()));
   }
   if ((wanted == "tid" || wanted == "nsid") && !find_string_format(wanted)->accepts(key)) {
-    return fmt::format("the record key is not a valid {}", wanted);
+    return base::format("the record key is not a valid {}", wanted);
   }
   return {};
 }
 
-std::string sized_word(std::string_view text) { return fmt::format(" {}:{}", text.size(), text); }
+std::string sized_word(std::string_view text) { return base::format(" {}:{}", text.size(), text); }
 
 // The binding fails to compile if Rule gains a member.
 std::string own_effects(const Rule& rule) {
   const auto& [kind, range, graphemes, format, choices, parts, required_parts, default_value,
                is_closed] = rule;
-  std::string text = fmt::format("\n{} {} {} {} {} {} {} {}", static_cast<int>(kind), range.least,
-                                 range.most, graphemes.least, graphemes.most,
-                                 format != nullptr ? format->name : "-", is_closed, parts.size());
+  std::string text = base::format("\n{} {} {} {} {} {} {} {}", static_cast<int>(kind), range.least,
+                                  range.most, graphemes.least, graphemes.most,
+                                  format != nullptr ? format->name : "-", is_closed, parts.size());
   if (default_value) {
     text += " default" + sized_word(*default_value);
   }
   if (choices) {
-    text += fmt::format(" choices {}", choices->size());
+    text += base::format(" choices {}", choices->size());
     for (const std::string& choice : *choices) {
       text += sized_word(choice);
     }
@@ -278,7 +277,7 @@ std::string find_violation(const Rules& rules, std::string_view type, std::strin
   if (const CborItem stated = record.member("$type");
       !is_text_item(stated) ||
       (stated.content() != type && stated.content() != std::string("lex:").append(type))) {
-    return fmt::format("$type: not {}", type);
+    return base::format("$type: not {}", type);
   }
   RecordCheck check(rules);
   return check.check(rules.rule(definition->rule), record, 0) ? "" : check.reason();
@@ -296,9 +295,9 @@ std::string rules_digest(const Rules& rules, const std::string& type) {
   std::string text = std::to_string(k_validator_version);
   for (const std::string& name : rules.closure(type)) {
     const Rules::Definition* const definition = rules.find(name);
-    text += fmt::format(" {} {}", name, definition != nullptr ? definition->digest : 0);
+    text += base::format(" {} {}", name, definition != nullptr ? definition->digest : 0);
   }
-  return fmt::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
+  return base::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
 }
 
 std::string rules_effects(const Rules& rules, const std::string& type) {
@@ -314,17 +313,17 @@ std::string rules_effects(const Rules& rules, const std::string& type) {
     return entry->second;
   };
   if (const Rules::Definition* const record = rules.find(type)) {
-    text += fmt::format("{} {}", sized_word(record->key), number_of(record->rule));
+    text += base::format("{} {}", sized_word(record->key), number_of(record->rule));
   }
   for (std::size_t at = 0; at < reached.size(); ++at) {
     const Rule& rule = rules.rule(reached[at]);
     text += own_effects(rule);
     for (const auto& [name, index, is_required, is_nullable, takes_default] : rule.parts) {
-      text += fmt::format("{} {} {} {} {}", sized_word(name), number_of(index), is_required,
-                          is_nullable, takes_default);
+      text += base::format("{} {} {} {} {}", sized_word(name), number_of(index), is_required,
+                           is_nullable, takes_default);
     }
   }
-  return fmt::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
+  return base::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
 }
 
 }  // namespace varve::jss

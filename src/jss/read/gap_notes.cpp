@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/read/gap_notes.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <iterator>
 #include <string>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "jss/read/note_file.hpp"
 #include "jss/read/note_json.hpp"
 #include "jss/read/segment_directory.hpp"
@@ -105,8 +104,8 @@ GapLine read_gap_line(std::string_view text, bool may_correct) {
     line.gap = *std::move(gap);
   } else {
     // Later damage may hide other gaps, so readers must be able to distinguish it.
-    line.gap.cause = fmt::format("this line of the list of gaps is not understood (hash {:08x})",
-                                 base::xxh3_64(base::as_bytes(text)) >> 32);
+    line.gap.cause = base::format("this line of the list of gaps is not understood (hash {:08x})",
+                                  base::xxh3_64(base::as_bytes(text)) >> 32);
   }
   return line;
 }

@@ -6,8 +6,6 @@
 // Types 1 to 4 have no log number. A reused file has chunks of an older log after its own.
 #include "jss/read/server_database.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <bit>
 #include <charconv>
@@ -17,6 +15,7 @@
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
+#include "base/format.hpp"
 #include "io/join.hpp"
 #include "jss/read/note_file.hpp"
 #include "jss/read/segment_gap.hpp"
@@ -131,8 +130,8 @@ Result<std::optional<Finding>> check_server_position(const Archive& archive,
   }
   return server_warning(
       "server-ahead", now->members().back().name,
-      fmt::format("the server stored rows up to seq {}, but the archive ends at {}",
-                  database.last_seq, end->last_seq_before));
+      base::format("the server stored rows up to seq {}, but the archive ends at {}",
+                   database.last_seq, end->last_seq_before));
 }
 
 Result<std::vector<Finding>> check_server_database(const Archive& archive) {

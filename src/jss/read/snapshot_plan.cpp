@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/read/snapshot_plan.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "jss/read/archive_memory.hpp"
 #include "jss/read/select.hpp"
 
@@ -169,7 +168,7 @@ class Page {
 
 }  // namespace
 
-std::string checksum_text(std::uint64_t checksum) { return fmt::format("{:016x}", checksum); }
+std::string checksum_text(std::uint64_t checksum) { return base::format("{:016x}", checksum); }
 
 Result<SnapshotPlan> plan_snapshot(Archive& archive, const ArchiveMemory* memory,
                                    const SnapshotRequest& request, const SnapshotLimits& limits) {

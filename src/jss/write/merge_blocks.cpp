@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/write/merge_blocks.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "jss/write/cut_tail.hpp"
 #include "jss/write/rewrite.hpp"
 
@@ -135,7 +134,7 @@ Result<bool> seal_merged(const StorePlace& place, const std::string& name,
   }
   report.actions.push_back(
       {place.prefix + name,
-       fmt::format("seal, merging {} blocks into {}", summary.entries().size(), ends.size()), 0,
+       base::format("seal, merging {} blocks into {}", summary.entries().size(), ends.size()), 0,
        *bytes});
   return true;
 }
@@ -165,8 +164,8 @@ Result<void> merge_sealed_segments(io::FileSystem& files, const std::string& pat
                                               *place.directory, member.label, request.threads));
     }
     report.actions.push_back({member.name,
-                              fmt::format("merge {} blocks into {}", held.blocks(), ends.size()), 0,
-                              bytes});
+                              base::format("merge {} blocks into {}", held.blocks(), ends.size()),
+                              0, bytes});
   }
   return {};
 }

@@ -8,12 +8,11 @@
 // Neither reader shares its traversal with step 3, so a fault there cannot hide itself.
 #include "kladde/admin/convert.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <unordered_set>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "engine/replace/replace_whole.hpp"
@@ -116,7 +115,7 @@ class DocumentConverter {
     }
     if (store_->size(id) > request_.max_memory_bytes) {
       return fail(ErrorCode::limit, word::limit,
-                  fmt::format("allocation {} exceeds the memory limit; raise --max-memory", id));
+                  base::format("allocation {} exceeds the memory limit; raise --max-memory", id));
     }
     std::string bytes(store_->size(id), '\0');
     VARVE_TRY(store_->read(id, 0, std::as_writable_bytes(std::span(bytes))));
@@ -153,7 +152,7 @@ class DocumentConverter {
     const auto read_once = [&](Id id) -> Result<std::optional<std::string>> {
       if (!reached.insert(id).second && store_->exists(id)) {
         return fail(ErrorCode::damaged, word::shared,
-                    fmt::format("allocation {} has more than one owner", id));
+                    base::format("allocation {} has more than one owner", id));
       }
       return read_allocation(id);
     };
@@ -164,7 +163,7 @@ class DocumentConverter {
       return id != roots.consolidator_state && !reached.contains(id);
     });
     if (unreached > 0) {
-      warnings_.push_back(fmt::format(
+      warnings_.push_back(base::format(
           "the copy omits allocations that are not part of the root value ({} in all); `varve "
           "verify` lists them",
           unreached));

@@ -5,8 +5,6 @@
 // 3. Number them in the order in which a depth-first walk meets them, as kladde does, and encode.
 #include "kladde/payload/span_schema.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <map>
 #include <numeric>
@@ -14,6 +12,7 @@
 #include <ranges>
 #include <utility>
 
+#include "base/format.hpp"
 #include "kladde/payload/resolved_value.hpp"
 #include "kladde/payload/span_types.hpp"
 #include "kladde/payload/type_rules.hpp"
@@ -147,9 +146,9 @@ class SchemaTranslator {
         return sequence(type, stored.second);
       case TypeKind::opaque:
         return fail(ErrorCode::unsupported, k_unrepresentable,
-                    fmt::format("the type {}::{} is opaque and may refer to allocations, so only "
-                                "the library that wrote it can convert it",
-                                type.library, type.name));
+                    base::format("the type {}::{} is opaque and may refer to allocations, so only "
+                                 "the library that wrote it can convert it",
+                                 type.library, type.name));
       default:
         return fail(ErrorCode::unsupported, k_unrepresentable,
                     "a type consists of pointers alone, which the span revision cannot describe");
@@ -225,9 +224,9 @@ class SchemaTranslator {
     out.number = smallest_width(last.discriminant);
     if (last.discriminant >> (8 * type.width - 1) != 0) {
       warnings_.push_back(
-          fmt::format("{}::{} is stored as {}; if it is negative in your program, the reading "
-                      "program must declare each negative enumerator with its unsigned value",
-                      type.name, last.name, last.discriminant));
+          base::format("{}::{} is stored as {}; if it is negative in your program, the reading "
+                       "program must declare each negative enumerator with its unsigned value",
+                       type.name, last.name, last.discriminant));
     }
     return out;
   }

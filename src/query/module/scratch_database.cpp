@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/module/scratch_database.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
+
+#include "base/format.hpp"
 
 namespace varve::query {
 
@@ -13,8 +13,8 @@ Result<void> ScratchDatabase::open(std::uint64_t cache_bytes) {
       "", &opened, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, nullptr);
   database_.reset(opened);
   VARVE_TRY(check(code));
-  return execute(fmt::format("pragma journal_mode = off; pragma cache_size = -{}; begin",
-                             std::min<std::uint64_t>(cache_bytes / 1024, INT32_MAX)));
+  return execute(base::format("pragma journal_mode = off; pragma cache_size = -{}; begin",
+                              std::min<std::uint64_t>(cache_bytes / 1024, INT32_MAX)));
 }
 
 Result<void> ScratchDatabase::check(int code) const {
@@ -23,8 +23,8 @@ Result<void> ScratchDatabase::check(int code) const {
   }
   return fail(
       ErrorCode::io, "scratch",
-      fmt::format("cannot keep {} ({}); choose another directory with --scratch-dir or TMPDIR",
-                  content_, sqlite3_errmsg(database_.get())));
+      base::format("cannot keep {} ({}); choose another directory with --scratch-dir or TMPDIR",
+                   content_, sqlite3_errmsg(database_.get())));
 }
 
 Result<Statement> ScratchDatabase::prepare(const std::string& text) const {

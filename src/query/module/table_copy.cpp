@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/module/table_copy.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
+#include "base/format.hpp"
 #include "model/column_types.hpp"
 
 namespace varve::query {
@@ -38,8 +37,8 @@ bool TableCopy::is_number(std::size_t column) const {
 // The columns have no affinity, so that values come back unchanged. The cast compares as the
 // table's own column does.
 std::string TableCopy::key_of(std::size_t column) const {
-  return is_number(column) ? fmt::format("cast(c{} as numeric)", column)
-                           : fmt::format("c{}", column);
+  return is_number(column) ? base::format("cast(c{} as numeric)", column)
+                           : base::format("c{}", column);
 }
 
 Result<void> TableCopy::begin(std::uint64_t memory_bytes, Cell cell) {
@@ -63,8 +62,8 @@ Result<void> TableCopy::begin(std::uint64_t memory_bytes, Cell cell) {
     const bool used = (plan_.columns_used >> std::min<std::size_t>(i, 63) & 1) != 0;
     if (!shape_.columns[i].is_argument && (used || std::ranges::count(shape_.key, i) != 0)) {
       places_[i] = ++place;
-      names += fmt::format(", c{}", i);
-      cells += fmt::format(", cell({})", i);
+      names += base::format(", c{}", i);
+      cells += base::format(", cell({})", i);
     }
   }
   VARVE_TRY(database_.execute("create table t(" + names + ")"));
@@ -112,8 +111,8 @@ Result<void> TableCopy::find(sqlite3_value** values) {
                                                     : "select * from t where 1";
     for (std::size_t i = 0; i < applied.size(); ++i) {
       if (applied[i]) {
-        text += fmt::format(" and {} {} ?{}", key_of(plan_.constraints[i].column),
-                            comparison_text(plan_.constraints[i].op), i + 1);
+        text += base::format(" and {} {} ?{}", key_of(plan_.constraints[i].column),
+                             comparison_text(plan_.constraints[i].op), i + 1);
       }
     }
     if (plan_.direction != 0) {

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/module/time_units.hpp"
 
-#include <fmt/format.h>
-
 #include <charconv>
 #include <cmath>
 
+#include "base/format.hpp"
 #include "base/words.hpp"
 #include "encoders/column_traits.hpp"
 #include "query/module/bytecode.hpp"
@@ -244,7 +243,7 @@ class UnitTracer {
       return;
     }
     const auto advice = [&](const std::string& what, double unit) {
-      return fmt::format(
+      return base::format(
           "{}{} is in {}, but {} is in {}; varve_time('30 days ago') is a time in "
           "microseconds, and varve_time('30 days ago') / 1000 one in milliseconds",
           time.text, time.scaled ? " as converted" : "", unit_name(time.per_second), what,
@@ -263,7 +262,7 @@ class UnitTracer {
     for (const double unit : {1.0, k_ms_per_second, k_us_per_second}) {
       if (!time.shifted && other.number > 1e9 * unit && other.number < 4e9 * unit &&
           !same_unit(time.per_second, unit)) {
-        doubt_ = advice(fmt::format("{:.0f} probably", other.number), unit);
+        doubt_ = advice(base::format("{:.0f} probably", other.number), unit);
       }
     }
   }
@@ -307,13 +306,13 @@ class UnitTracer {
     compare_origins(origin, other.origin, comparison.is({"Eq", "Ne"}) || other.formatted);
     if (time.per_second != 0 && !time.of_column && !time.formatted &&
         !other.origin.json_time.empty()) {
-      trace_.warnings.push_back(fmt::format(
+      trace_.warnings.push_back(base::format(
           "a time in JSON is text; write varve_time(... ->> '{}')", other.origin.json_time));
     }
     const bool is_number = time.per_second != 0 && !time.formatted && !time.digits;
     if ((is_number && other.formatted && !converts_text) ||
         ((is_number || time.digits) && begins_with_date(other.text))) {
-      (time.optional ? doubt_ : refusal_) = fmt::format(
+      (time.optional ? doubt_ : refusal_) = base::format(
           "{} is a number, but {} is text; compare microseconds with {}, or seconds "
           "with unixepoch(...)",
           time.text, other.text, time_expression(other.text, false));
@@ -371,17 +370,17 @@ class UnitTracer {
     const TracedValue& time = given[0];
     if (time.subsecond && !time.scaled) {
       refusal_ =
-          fmt::format("{}() needs seconds, but no branch converts {} to seconds", name, time.text);
+          base::format("{}() needs seconds, but no branch converts {} to seconds", name, time.text);
     } else if (!time.scaled && time.per_second > 1) {
       date_faults_[address] = {
-          fmt::format(
+          base::format(
               "{0} is in {1}, which {2}() does not take; write {2}({3}{0} / {4:.0f}, 'unixepoch')",
               time.text, unit_name(time.per_second), name, formats ? "FORMAT, " : "",
               time.per_second),
           !time.optional};
     } else if (time.of_column && !time.shifted && same_unit(time.per_second, k_ms_per_second)) {
       date_faults_[address] = {
-          fmt::format(
+          base::format(
               "{0}() needs seconds, but {1} as converted is in milliseconds; write {1} / 1000000",
               name, time.text),
           !time.optional};
@@ -391,11 +390,11 @@ class UnitTracer {
                  sqlite3_stricmp(given[1].text.c_str(), "auto") != 0))) {
       mismatch_ =
           same_unit(time.per_second, 1)
-              ? fmt::format(
+              ? base::format(
                     "{0}() takes seconds only before 'unixepoch'; write {0}(..., 'unixepoch')",
                     name)
-              : fmt::format("{}() needs seconds, but {} as converted is in {}", name, time.text,
-                            unit_name(time.per_second));
+              : base::format("{}() needs seconds, but {} as converted is in {}", name, time.text,
+                             unit_name(time.per_second));
     }
     const bool in_seconds = name == "unixepoch" || (formats && values_[first].text == "%s");
     return {.per_second = in_seconds            ? 1
@@ -428,9 +427,9 @@ class UnitTracer {
 StatementTrace trace_statement(sqlite3* connection, std::string_view statement,
                                const TableShapes& tables) {
   if (!decodes_constants(connection)) {
-    return {.warnings = {fmt::format("the units of times are not checked, because Varve cannot "
-                                     "read the bytecode of SQLite {}",
-                                     sqlite3_libversion())}};
+    return {.warnings = {base::format("the units of times are not checked, because Varve cannot "
+                                      "read the bytecode of SQLite {}",
+                                      sqlite3_libversion())}};
   }
   UnitTracer tracer(tables);
   for (const Instruction& instruction : program_of(connection, statement)) {

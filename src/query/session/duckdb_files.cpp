@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/session/duckdb_files.hpp"
 
-#include <fmt/format.h>
-
 #include <map>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "query/duckdb_json.hpp"
 #include "query/sql_text.hpp"
@@ -53,7 +52,7 @@ std::string_view leading_reference(std::string_view text) {
 
 std::string without_files(std::string_view statement, const AskDuckdb& ask) {
   const std::string tree =
-      ask(fmt::format("SELECT json_serialize_sql({})", base::in_quotes(statement, '\'')))
+      ask(base::format("SELECT json_serialize_sql({})", base::in_quotes(statement, '\'')))
           .value_or("");
   simdjson::dom::parser parser;
   FileNames names;
@@ -66,14 +65,14 @@ std::string without_files(std::string_view statement, const AskDuckdb& ask) {
       continue;
     }
     const std::string_view reference = leading_reference(statement.substr(offset));
-    const auto columns = ask(fmt::format(
+    const auto columns = ask(base::format(
         R"(SELECT string_agg('NULL::' || column_type || ' AS "' || )"
         R"(replace(column_name, '"', '""') || '"', ', ') FROM (DESCRIBE FROM query({})))",
         base::in_quotes("FROM " + std::string(reference), '\'')));
     if (columns) {
       out.replace(
           offset, reference.size(),
-          fmt::format("(SELECT {}) {} ", *columns, name.empty() ? "" : base::in_quotes(name)));
+          base::format("(SELECT {}) {} ", *columns, name.empty() ? "" : base::in_quotes(name)));
     }
   }
   return out;

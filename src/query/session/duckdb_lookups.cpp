@@ -6,11 +6,11 @@
 // 2. Those tables are copied, so that the statement later sees the rows that gave the keys.
 // 3. Each column of a condition becomes one lookup. The table then has few rows itself, and can
 //    narrow a further one.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "query/duckdb_json.hpp"
 #include "query/session/duckdb_session.hpp"
@@ -146,14 +146,14 @@ DuckdbSession::Offered* DuckdbSession::find_key_source(ScanColumn source) {
 Result<void> DuckdbSession::copy_few_rows(Offered& table) {
   if (table.enough_rows != 0) {  // the scan itself ends only with a batch
     const std::string order = table.use->leading->direction == 0 ? "" : order_by_seq(table);
-    return copy_table(table, fmt::format("{} LIMIT {}", order, table.enough_rows));
+    return copy_table(table, base::format("{} LIMIT {}", order, table.enough_rows));
   }
   // Any other lookup has done all its work before its first row, and must not do it twice.
   if (table.lookups ||
       std::ranges::count(table.use->predicate.terms, "did", &FilterTerm::name) == 0) {
     return copy_table(table);
   }
-  VARVE_TRY(copy_table(table, fmt::format("LIMIT {}", k_max_rows_of_accounts)));
+  VARVE_TRY(copy_table(table, base::format("LIMIT {}", k_max_rows_of_accounts)));
   VARVE_ASSIGN(const std::uint64_t count,
                single_count("SELECT count(*)::VARCHAR FROM " + base::in_quotes(table.name)));
   if (count != k_max_rows_of_accounts) {
@@ -174,10 +174,10 @@ Result<bool> DuckdbSession::add_keys(ScanColumn source, std::set<std::string>& k
   }
   const Field& field = table->shape().schema->fields[source.column];
   VARVE_ASSIGN(const auto found,
-               texts(fmt::format("SELECT DISTINCT k::VARCHAR FROM (SELECT {}({}) AS k FROM {}) "
-                                 "WHERE k IS NOT NULL LIMIT {}",
-                                 field.text_list ? "unnest" : "", base::in_quotes(field.name),
-                                 base::in_quotes(table->name), k_max_join_keys + 1)));
+               texts(base::format("SELECT DISTINCT k::VARCHAR FROM (SELECT {}({}) AS k FROM {}) "
+                                  "WHERE k IS NOT NULL LIMIT {}",
+                                  field.text_list ? "unnest" : "", base::in_quotes(field.name),
+                                  base::in_quotes(table->name), k_max_join_keys + 1)));
   keys.insert(found.begin(), found.end());
   return keys.size() <= k_max_join_keys && std::ranges::none_of(found, stands_for_bytes);
 }

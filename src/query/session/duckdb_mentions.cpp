@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/session/duckdb_mentions.hpp"
 
-#include <fmt/format.h>
-
 #include <map>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "query/duckdb_json.hpp"
 #include "query/sql_text.hpp"
@@ -42,7 +41,7 @@ RenamedStatement rename_mentions(std::string_view statement, std::string_view tr
     if (!token.is_name() || !tables.contains(token.value) || !has_alias.contains(offset)) {
       continue;
     }
-    const std::string name = fmt::format("{}#{}", token.value, renamed.mentions.size() + 1);
+    const std::string name = base::format("{}#{}", token.value, renamed.mentions.size() + 1);
     renamed.text.append(statement.substr(copied, offset - copied)).append(base::in_quotes(name));
     if (!has_alias.at(offset)) {
       renamed.text.append(" AS ").append(token.source);

@@ -7,13 +7,13 @@
 // 3. The mentions of a table that must scan it share one scan, and so do lookups by the same
 // column.
 //    A table that would be read repeatedly is copied.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <span>
 #include <utility>
 
 #include "base/assert.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/whole_number.hpp"
 #include "query/session/duckdb_session.hpp"
@@ -64,8 +64,8 @@ Result<void> DuckdbSession::reduce_scans() {
     VARVE_TRY(copy_table(first));
     for (const Offered* other : std::span(shared.mentions).subspan(1)) {
       VARVE_TRY(
-          database_->run(fmt::format("CREATE TEMP VIEW {} AS FROM {}", base::in_quotes(other->name),
-                                     base::in_quotes(first.name))));
+          database_->run(base::format("CREATE TEMP VIEW {} AS FROM {}",
+                                      base::in_quotes(other->name), base::in_quotes(first.name))));
     }
   }
   return {};
@@ -103,17 +103,17 @@ std::string DuckdbSession::used_rows(const Offered& table) {
   std::string columns;
   const std::vector<Field>& fields = table.tables->shape(table.kind).schema->fields;
   for (std::size_t i = 0; i < fields.size(); ++i) {
-    columns += fmt::format("CASE WHEN {0} THEN {1} END AS {1}, ", bool{table.use->columns[i]},
-                           base::in_quotes(fields[i].name));
+    columns += base::format("CASE WHEN {0} THEN {1} END AS {1}, ", bool{table.use->columns[i]},
+                            base::in_quotes(fields[i].name));
   }
-  return fmt::format("SELECT {} FROM {}", columns, call_of_table(table.name));
+  return base::format("SELECT {} FROM {}", columns, call_of_table(table.name));
 }
 
 std::string DuckdbSession::order_by_seq(const Offered& table) {
   const TableShape& shape = table.shape();
   VARVE_ASSERT(shape.order.has_value());
-  return fmt::format("ORDER BY {} {}", base::in_quotes(shape.columns[*shape.order].name),
-                     table.reverse ? "DESC" : "ASC");
+  return base::format("ORDER BY {} {}", base::in_quotes(shape.columns[*shape.order].name),
+                      table.reverse ? "DESC" : "ASC");
 }
 
 // A temporary table hides the view.
@@ -123,8 +123,8 @@ Result<void> DuckdbSession::copy_table(Offered& table, const std::string& clause
   if (table.lookups && !table.lookups->empty()) {
     return copy_lookups(table);
   }
-  return database_->run(fmt::format("CREATE TEMP TABLE {} AS {} {}", base::in_quotes(table.name),
-                                    used_rows(table), table.lookups ? "LIMIT 0" : clauses));
+  return database_->run(base::format("CREATE TEMP TABLE {} AS {} {}", base::in_quotes(table.name),
+                                     used_rows(table), table.lookups ? "LIMIT 0" : clauses));
 }
 
 // Several lookups may find the same row.
@@ -137,9 +137,9 @@ Result<void> DuckdbSession::copy_lookups(Offered& table) {
     VARVE_TRY(database_->run("INSERT INTO varve_found " + used_rows(table)));
   }
   VARVE_TRY(database_->run(
-      fmt::format("CREATE TEMP TABLE {} AS SELECT DISTINCT ON ({}) * FROM varve_found {}",
-                  base::in_quotes(table.name), base::in_quotes(table.shape().columns[seq].name),
-                  order_by_seq(table))));
+      base::format("CREATE TEMP TABLE {} AS SELECT DISTINCT ON ({}) * FROM varve_found {}",
+                   base::in_quotes(table.name), base::in_quotes(table.shape().columns[seq].name),
+                   order_by_seq(table))));
   return database_->run("DROP TABLE varve_found");
 }
 
@@ -177,19 +177,19 @@ Result<void> DuckdbSession::copy_leading_rows(Offered& table) {
   const std::string part = base::in_quotes("varve_part_" + table.name);
   const std::string needed = base::in_quotes("varve_needed_" + table.name);
   const std::string read_part =
-      fmt::format("CREATE OR REPLACE TEMP TABLE {} AS {}", part, used_rows(table));
+      base::format("CREATE OR REPLACE TEMP TABLE {} AS {}", part, used_rows(table));
   scan_ended_ = false;
   VARVE_TRY(database_->run(read_part));
-  VARVE_TRY(database_->run(fmt::format("CREATE TEMP TABLE {} AS FROM {} LIMIT 0", needed, part)));
-  std::string rows_so_far = fmt::format("FROM {} UNION ALL FROM {}", needed, part);
-  std::string count_found = fmt::format("SELECT {}::VARCHAR FROM query({})", leading.count_found,
-                                        base::in_quotes(runnable_, '\''));
+  VARVE_TRY(database_->run(base::format("CREATE TEMP TABLE {} AS FROM {} LIMIT 0", needed, part)));
+  std::string rows_so_far = base::format("FROM {} UNION ALL FROM {}", needed, part);
+  std::string count_found = base::format("SELECT {}::VARCHAR FROM query({})", leading.count_found,
+                                         base::in_quotes(runnable_, '\''));
   if (!leading.condition.empty()) {
-    rows_so_far = fmt::format("FROM ({}) WHERE {} {} LIMIT {}", rows_so_far, leading.condition,
-                              order_by_seq(table), leading.rows);
+    rows_so_far = base::format("FROM ({}) WHERE {} {} LIMIT {}", rows_so_far, leading.condition,
+                               order_by_seq(table), leading.rows);
     count_found = "SELECT count(*)::VARCHAR FROM " + view;
   }
-  VARVE_TRY(database_->run(fmt::format("CREATE TEMP VIEW {} AS {}", view, rows_so_far)));
+  VARVE_TRY(database_->run(base::format("CREATE TEMP VIEW {} AS {}", view, rows_so_far)));
   table.copied = true;
   std::uint64_t read_rows = 0;
   std::uint64_t needed_rows = 0;
@@ -202,7 +202,7 @@ Result<void> DuckdbSession::copy_leading_rows(Offered& table) {
     read_rows += rows;
     // The count does not show the rows that an offset skips.
     if (found != std::exchange(found_before, found) || (found == 0 && leading.skipped != 0)) {
-      VARVE_TRY(database_->run(fmt::format("INSERT INTO {} FROM {}", needed, part)));
+      VARVE_TRY(database_->run(base::format("INSERT INTO {} FROM {}", needed, part)));
       needed_rows += rows;
     }
     // A part is at least as large as what each attempt reads again.

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/session/duckdb_session.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <set>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/pipeline.hpp"
 #include "base/reasons.hpp"
@@ -118,7 +117,7 @@ Result<void> DuckdbSession::prepare(std::string_view statement) {
 
 Result<void> DuckdbSession::configure() {
   const auto set = [&](const char* name, const std::string& value) {
-    return database_->run(fmt::format("SET {} = {}", name, value));
+    return database_->run(base::format("SET {} = {}", name, value));
   };
   const ScanRequest& request = source_.request;
   const auto named = request.options.find("scratch-dir");
@@ -136,8 +135,8 @@ Result<void> DuckdbSession::configure() {
     constexpr std::uint64_t k_min_bytes_per_thread = std::uint64_t{64} << 20;
     VARVE_TRY(
         set("memory_limit",
-            fmt::format("'{}B'", std::max(limit_bytes, k_min_bytes_per_thread *
-                                                           base::thread_count(request.threads)))));
+            base::format("'{}B'", std::max(limit_bytes, k_min_bytes_per_thread *
+                                                            base::thread_count(request.threads)))));
   }
   std::string files;
   std::string directories;
@@ -205,8 +204,8 @@ Result<void> DuckdbSession::add_table(Offered offered) {
   if (!add_duckdb_table(database_->connection(), "varve_" + added.name, bind, nullptr)) {
     return fail(ErrorCode::io, "sql", "DuckDB rejected the table " + added.name);
   }
-  return database_->run(fmt::format("CREATE VIEW {} AS FROM {}", base::in_quotes(added.name),
-                                    call_of_table(added.name)));
+  return database_->run(base::format("CREATE VIEW {} AS FROM {}", base::in_quotes(added.name),
+                                     call_of_table(added.name)));
 }
 
 Result<void> DuckdbSession::add_tables(std::string_view statement, std::string_view extra_columns) {
@@ -242,7 +241,7 @@ Result<void> DuckdbSession::add_tables(std::string_view statement, std::string_v
   for (const model::NamedQuery& view : source_.format->descriptor().sql.queries) {
     if (!view.sql.empty() && is_needed(view.name)) {
       // A temporary view finds the temporary tables of the plan first.
-      VARVE_TRY(database_->run(fmt::format("CREATE TEMP VIEW \"{}\" AS {}", view.name, view.sql)));
+      VARVE_TRY(database_->run(base::format("CREATE TEMP VIEW \"{}\" AS {}", view.name, view.sql)));
     }
   }
   return {};
@@ -256,9 +255,9 @@ Result<void> DuckdbSession::add_empty_table(const Offered& table,
   for (const WithheldColumn& column : added) {
     columns += column.table == table.name ? ", NULL::VARCHAR AS " + column.quoted(naming) : "";
   }
-  return database_->run(fmt::format("CREATE TEMP TABLE {} AS SELECT {} FROM {} LIMIT 0",
-                                    base::in_quotes(table.name), columns,
-                                    call_of_table(table.name)));
+  return database_->run(base::format("CREATE TEMP TABLE {} AS SELECT {} FROM {} LIMIT 0",
+                                     base::in_quotes(table.name), columns,
+                                     call_of_table(table.name)));
 }
 
 Result<void> DuckdbSession::check_names(std::string_view statement) {
@@ -276,8 +275,8 @@ Result<void> DuckdbSession::check_names(std::string_view statement) {
         VARVE_TRY(add_empty_table(table, withheld_, naming));
       }
     }
-    return single_text(fmt::format("SELECT json_serialize_plan({}, optimize := false)",
-                                   base::in_quotes(text, '\'')));
+    return single_text(base::format("SELECT json_serialize_plan({}, optimize := false)",
+                                    base::in_quotes(text, '\'')));
   };
   binding_warning_ = binding_warning(
       checked, SqlEngine::duckdb, withheld_, [&](std::string_view text, Naming naming) {
@@ -291,8 +290,8 @@ Result<void> DuckdbSession::check_names(std::string_view statement) {
 }
 
 Result<std::string> DuckdbSession::optimized_plan(std::string_view statement) {
-  return single_text(fmt::format("SELECT json_serialize_plan({}, optimize := true)",
-                                 base::in_quotes(statement, '\'')));
+  return single_text(base::format("SELECT json_serialize_plan({}, optimize := true)",
+                                  base::in_quotes(statement, '\'')));
 }
 
 Result<void> DuckdbSession::plan_over_empty_tables() {
@@ -326,8 +325,9 @@ Result<void> DuckdbSession::separate_mentions() {
   if (repeated.empty()) {
     return {};
   }
-  VARVE_ASSIGN(const std::string tree, single_text(fmt::format("SELECT json_serialize_sql({})",
-                                                               base::in_quotes(statement_, '\''))));
+  VARVE_ASSIGN(const std::string tree,
+               single_text(base::format("SELECT json_serialize_sql({})",
+                                        base::in_quotes(statement_, '\''))));
   RenamedStatement renamed = rename_mentions(statement_, tree, repeated);
   for (const TableMention& mention : renamed.mentions) {
     const Offered& table = *std::ranges::find(offered_, mention.table, &Offered::name);
@@ -386,9 +386,9 @@ Result<void> DuckdbSession::count_from_indexes(Offered& log) {
   }
   log.counted = true;
   return database_->run(
-      fmt::format("CREATE OR REPLACE VIEW log AS SELECT none.* FROM (FROM {} LIMIT 0) AS none "
-                  "RIGHT JOIN range({}) ON false",
-                  call_of_table(log.name), *rows));
+      base::format("CREATE OR REPLACE VIEW log AS SELECT none.* FROM (FROM {} LIMIT 0) AS none "
+                   "RIGHT JOIN range({}) ON false",
+                   call_of_table(log.name), *rows));
 }
 
 Result<std::vector<PlannedScan>> DuckdbSession::scans() {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // One statement on DuckDB. It runs inside query(), which takes only a query, and its columns are
 // cast to the five types of SqlValue.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>
 #include <optional>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 #include "base/whole_number.hpp"
@@ -87,7 +87,7 @@ std::string carrying_cast(Carried carried, std::size_t column) {
                            : carried == Carried::real  ? "DOUBLE"
                            : carried == Carried::bytes ? "BLOB"
                                                        : "VARCHAR";
-  return fmt::format("{}(#{})::{}", carried == Carried::json ? "to_json" : "", column + 1, type);
+  return base::format("{}(#{})::{}", carried == Carried::json ? "to_json" : "", column + 1, type);
 }
 
 SqlValue carried_value(Carried carried, output::DuckdbHandle vector, std::size_t row) {

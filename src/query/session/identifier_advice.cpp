@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/session/identifier_advice.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <cctype>
@@ -12,6 +10,7 @@
 #include <set>
 #include <utility>
 
+#include "base/format.hpp"
 #include "model/index_hints.hpp"
 #include "query/session/compared_texts.hpp"
 
@@ -71,7 +70,7 @@ Named named_by_link(std::string_view path) {
   const std::string_view page = take_part(path);
   for (const auto& [name, collection] : k_record_pages) {
     if (page == name && !path.empty()) {
-      named.record = fmt::format("{}/{}", collection, take_part(path));
+      named.record = base::format("{}/{}", collection, take_part(path));
     }
   }
   return named;
@@ -113,11 +112,11 @@ std::string doubt_of_did(const std::string& text, const Named& named) {
   if (has_did && named.account == text) {
     return "";
   }
-  return fmt::format(
+  return base::format(
       "'{}' {} not a DID; {}", text,
       named.form == Named::Form::account && has_did ? "has extra characters, so it is"
                                                     : std::string(description_of(named)) + ",",
-      has_did ? fmt::format("write '{}'", named.account) : std::string(k_handle_help));
+      has_did ? base::format("write '{}'", named.account) : std::string(k_handle_help));
 }
 
 std::string doubt_of_uri(const std::string& text, const Named& named) {
@@ -126,16 +125,16 @@ std::string doubt_of_uri(const std::string& text, const Named& named) {
     return "";
   }
   const std::string fault = named.form == Named::Form::uri
-                                ? fmt::format("'{}' has a handle in place of a DID", text)
-                                : fmt::format("'{}' {}, not a URI", text, description_of(named));
+                                ? base::format("'{}' has a handle in place of a DID", text)
+                                : base::format("'{}' {}, not a URI", text, description_of(named));
   if (named.record.empty()) {
     return fault + "; a record's URI is 'at://DID/COLLECTION/RKEY'";
   }
   if (has_did) {
-    return fmt::format("{}; write 'at://{}/{}'", fault, named.account, named.record);
+    return base::format("{}; write 'at://{}/{}'", fault, named.account, named.record);
   }
-  return fmt::format("{}; write 'at://DID/{}' with the DID of {}; {}", fault, named.record,
-                     named.account, k_handle_help);
+  return base::format("{}; write 'at://DID/{}' with the DID of {}; {}", fault, named.record,
+                      named.account, k_handle_help);
 }
 
 // A lexicon's column may have such a name and yet hold the addresses of web pages.

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/session/name_binding.hpp"
 
-#include <fmt/format.h>
-
 #include <set>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 
 namespace varve::query {
@@ -22,8 +21,8 @@ struct Spelling {
 
   std::string in(std::string_view statement, Naming naming) const {
     const auto offset = static_cast<std::size_t>(place.data() - statement.data());
-    return fmt::format("{}{}.{}{}", statement.substr(0, offset), qualifier, column->quoted(naming),
-                       statement.substr(offset + place.size()));
+    return base::format("{}{}.{}{}", statement.substr(0, offset), qualifier, column->quoted(naming),
+                        statement.substr(offset + place.size()));
   }
 };
 
@@ -96,7 +95,7 @@ std::string binding_warning(std::string_view statement, SqlEngine engine,
   for (const Spelling& one : reachable_spellings(statement, tokens, withheld, compile)) {
     // Plain SQL refuses a name that is ambiguous. Otherwise the meant spelling changes nothing.
     if (!plain || compile(one.in(statement, Naming::plain), Naming::plain) == plain) {
-      return fmt::format(
+      return base::format(
           "{0} is not the column of {1} here, because that column is only on request and `*` "
           "leaves "
           "it out; write {2}.{0} to use it, or else qualify or rename this {0}",
@@ -108,7 +107,7 @@ std::string binding_warning(std::string_view statement, SqlEngine engine,
   return tokens.has_name("natural")
              ? "a natural join leaves out the columns on request, such as cid; name the columns to "
                "join with `using (...)`"
-             : fmt::format(
+             : base::format(
                    "{0} is not the column of {1} here, because that column is only on request and "
                    "`*` leaves it out; select {1}.{0} by name to use it",
                    named->name, named->table);

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/session/sql_advice.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <set>
 
 #include "base/allocated.hpp"
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/text_coding.hpp"
 #include "base/words.hpp"
@@ -82,13 +80,13 @@ const SqlToken* sole_text(const SqlTokens& tokens, std::size_t at) {
 }
 
 std::string doubt_of_bytes(const std::string& name, const Schema& schema) {
-  std::string as_text = fmt::format("cast({} as text), or with the row's JSON in line", name);
+  std::string as_text = base::format("cast({} as text), or with the row's JSON in line", name);
   if (schema.find(name + "_json") >= 0) {
     as_text = name + "_json";
   } else if (name == "payload" && schema.find("record") >= 0) {
     as_text = "record";
   }
-  return fmt::format("{} has encoded bytes; compare text with {}", name, as_text);
+  return base::format("{} has encoded bytes; compare text with {}", name, as_text);
 }
 
 // The warning for a comparison of that column with the text, or "".
@@ -103,8 +101,8 @@ std::string doubt_of_column(const std::string& name, const std::string& text, bo
            "'create_resync')";
   }
   if (field.text_list && !is_pattern && !text.starts_with('[')) {
-    return fmt::format("{0} is a list; write '{1}' in (select value from json_each({0}))", name,
-                       text);
+    return base::format("{0} is a list; write '{1}' in (select value from json_each({0}))", name,
+                        text);
   }
   return field.type == ColumnType::bytes ? doubt_of_bytes(name, schema) : "";
 }
@@ -162,7 +160,7 @@ std::string doubt_of_apostrophe(const SqlTokens& tokens) {
   if (!searches || !seeks_apostrophe || has_plain == has_curly) {
     return "";
   }
-  return fmt::format(
+  return base::format(
       "phones write the apostrophe as {} and keyboards as {}, and this search finds only one of "
       "them; to find both, search replace(text, '{}', '{}')",
       k_curly_apostrophe, k_plain_apostrophe, has_plain ? k_curly_apostrophe : "''",
@@ -185,7 +183,7 @@ Result<std::string> expand_listing(const StoreSource& source, std::string_view s
     for (const std::string& name : table_list(source, named)) {
       rows.push_back(base::in_quotes(name, '\''));
     }
-    return fmt::format("with t(name) as (values ({})) select * from t", fmt::join(rows, "), ("));
+    return base::format("with t(name) as (values ({})) select * from t", base::join(rows, "), ("));
   }
   if (dotted ? count != 3 || !tokens[1].is({"schema"}) : count != 2) {
     return fail(ErrorCode::invalid_argument, "sql",
@@ -196,11 +194,11 @@ Result<std::string> expand_listing(const StoreSource& source, std::string_view s
   }
   VARVE_ASSIGN(const auto columns, describe_table(source, tokens[count - 1].value, engine));
   for (const DescribedColumn& column : columns) {
-    rows.push_back(fmt::format("{}, '{}', '{}'", base::in_quotes(column.name, '\''), column.type,
-                               column.note));
+    rows.push_back(base::format("{}, '{}', '{}'", base::in_quotes(column.name, '\''), column.type,
+                                column.note));
   }
-  return fmt::format("with t(name, type, note) as (values ({})) select * from t",
-                     fmt::join(rows, "), ("));
+  return base::format("with t(name, type, note) as (values ({})) select * from t",
+                      base::join(rows, "), ("));
 }
 
 std::string known_columns(const StoreSource& source, std::string_view statement, SqlEngine engine) {
@@ -301,8 +299,8 @@ std::vector<std::string> impossible_values(std::string_view statement, SqlEngine
     if (odd != compared.texts.end() && !compared.is_pattern) {
       auto values = base::split_words(choices);
       std::erase(values, "commit");  // only the filter takes it, which doubt_of_column() explains
-      doubts.insert(fmt::format("no row has the {} '{}'; its values are {}", name, *odd,
-                                fmt::join(values, ", ")));
+      doubts.insert(base::format("no row has the {} '{}'; its values are {}", name, *odd,
+                                 base::join(values, ", ")));
     }
   }
   return {doubts.begin(), doubts.end()};

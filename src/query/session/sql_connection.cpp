@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/session/sql_connection.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <array>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 #include "model/column_types.hpp"
@@ -65,7 +63,7 @@ Result<void> SqlObserver::found(Finding finding) {
     verdict = worse(verdict, finding.verdict);
   }
   std::string key =
-      fmt::format("{}\n{}\n{}\n{}", finding.file, finding.offset, finding.code, finding.message);
+      base::format("{}\n{}\n{}\n{}", finding.file, finding.offset, finding.code, finding.message);
   if (told_.size() >= k_most_told || told_.insert(std::move(key)).second) {
     findings_.add(std::move(finding));
   }
@@ -104,7 +102,7 @@ Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
   }
   for (const model::NamedQuery& view : tables.source().format->descriptor().sql.queries) {
     if (!view.sql.empty()) {
-      VARVE_TRY(out->execute(fmt::format("create temp view \"{}\" as {}", view.name, view.sql)));
+      VARVE_TRY(out->execute(base::format("create temp view \"{}\" as {}", view.name, view.sql)));
     }
   }
   VARVE_ASSIGN(out->named_, named_tables(tables.source()));
@@ -301,7 +299,7 @@ Result<std::unique_ptr<SqlConnection>> SqlConnection::open_model(
       }
     }
     VARVE_TRY(model->execute(
-        fmt::format("create table {}({})", base::in_quotes(name), fmt::join(columns, ","))));
+        base::format("create table {}({})", base::in_quotes(name), base::join(columns, ","))));
   }
   return model;
 }
@@ -335,7 +333,7 @@ Result<void> SqlConnection::check_names(std::string_view statement) {
     std::string program;
     for (const Instruction& now :
          model != nullptr ? program_of(model->connection_, text) : std::vector<Instruction>()) {
-      program += fmt::format("{} {} {} {}\n", now.opcode, now.p1, now.p2, now.p3);
+      program += base::format("{} {} {} {}\n", now.opcode, now.p1, now.p2, now.p3);
     }
     return program.empty() ? std::nullopt : std::optional(program);
   };
@@ -347,7 +345,7 @@ Result<void> SqlConnection::check_names(std::string_view statement) {
     for (const auto& [column, count] : ours) {
       if (count > theirs[column] &&
           std::ranges::count(hidden, column.second, &decltype(hidden)::value_type::second) != 0) {
-        warn(fmt::format(
+        warn(base::format(
             "{1} is the column of {0} here, because `*` leaves out the columns on request; select "
             "it by name in the subquery, as in `select *, {1}`",
             column.first, column.second));

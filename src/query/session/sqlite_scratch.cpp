@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/session/sqlite_scratch.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cstring>
 #include <new>
 #include <vector>
+
+#include "base/format.hpp"
 
 namespace varve::query {
 
@@ -157,7 +157,7 @@ constexpr sqlite3_io_methods scratch_methods() {
 
 SqliteScratch::SqliteScratch(std::uint64_t memory_bytes)
     : sqlite3_vfs(*sqlite3_vfs_find(nullptr)),
-      name(fmt::format("varve-{}", fmt::ptr(this))),
+      name(base::format("varve-{}", static_cast<const void*>(this))),
       budget_bytes(memory_bytes) {
   zName = name.c_str();
   szOsFile = sizeof(ScratchHandle);

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/session/temporary_views.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "query/named_tables.hpp"
 #include "query/session/sql_advice.hpp"
@@ -141,16 +139,16 @@ std::string TemporaryViews::with_views(const std::string& query) const {
     if (tokens.has_name(name)) {
       TemporaryViews others = *this;
       others.views_.erase(name);  // so that a cycle ends, and the engine refuses it
-      needed.push_back(fmt::format("{}{} as not materialized ({})", base::in_quotes(name),
-                                   definition.columns, others.with_views(definition.query)));
+      needed.push_back(base::format("{}{} as not materialized ({})", base::in_quotes(name),
+                                    definition.columns, others.with_views(definition.query)));
     }
   }
   if (needed.empty()) {
     return query;
   }
   // The query's own WITH gets an inner scope, where its names cannot change what a view means.
-  return fmt::format("with {} {}", fmt::join(needed, ", "),
-                     tokens[0].is({"with"}) ? "select * from (" + query + ")" : query);
+  return base::format("with {} {}", base::join(needed, ", "),
+                      tokens[0].is({"with"}) ? "select * from (" + query + ")" : query);
 }
 
 }  // namespace varve::query

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/session/typed_numbers.hpp"
 
-#include <fmt/format.h>
-
 #include <array>
 #include <charconv>
 
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 #include "query/session/duckdb_session.hpp"
 
@@ -37,8 +36,9 @@ struct TypedNumber {
   double mark = 0;      // see k_first_mark
 
   std::string warning(std::string_view effect) const {
-    return fmt::format(R"(the parameter {0} is a number, {1}; for text, write --param "{0}='{2}'")",
-                       name, effect, typed);
+    return base::format(
+        R"(the parameter {0} is a number, {1}; for text, write --param "{0}='{2}'")", name, effect,
+        typed);
   }
   std::string respelled() const { return warning("so as text it is " + as_text); }
 };

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/accounts/account_answers.hpp"
 
-#include <fmt/format.h>
 #include <simdjson.h>
 
 #include <algorithm>
@@ -9,6 +8,7 @@
 
 #include "base/checksum.hpp"
 #include "base/cursor.hpp"
+#include "base/format.hpp"
 #include "base/json/json_parsed.hpp"
 #include "base/reasons.hpp"
 #include "base/words.hpp"
@@ -52,9 +52,9 @@ bool read_page_text(PageValue value, std::string_view& out) {
 base::Bytes encode_listed(jss::StreamLineParser& parser, std::string_view json,
                           std::string_view cid) {
   const std::string line =
-      fmt::format(R"({{"time_us":1,"did":"did:x:x","kind":"commit","commit":{{"rev":"x",)"
-                  R"("operation":"create","collection":"x","rkey":"x","record":{},"cid":"{}"}}}})",
-                  json, cid);
+      base::format(R"({{"time_us":1,"did":"did:x:x","kind":"commit","commit":{{"rev":"x",)"
+                   R"("operation":"create","collection":"x","rkey":"x","record":{},"cid":"{}"}}}})",
+                   json, cid);
   if (json.empty() || !parser.recognizes(line)) {
     return {};
   }
@@ -203,7 +203,7 @@ Result<std::vector<std::string>> parse_repo_description(std::string_view body) {
   for (const jss::NoteValue& one : (*json)["collections"].items()) {
     if (collections.size() == k_max_described_collections) {
       return wrong_answer(
-          fmt::format("the account has more than {} collections", k_max_described_collections));
+          base::format("the account has more than {} collections", k_max_described_collections));
     }
     collections.push_back(one.text());
   }

@@ -2,13 +2,12 @@
 // Which accounts are missing, and when each has its next attempt.
 #include "record/accounts/account_history.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "base/assert.hpp"
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 
 namespace varve::serve {
 
@@ -63,7 +62,7 @@ class SharedSetChange {
 }  // namespace
 
 std::string counted_accounts(std::uint64_t count) {
-  return fmt::format("{} account{}", count, count == 1 ? "" : "s");
+  return base::format("{} account{}", count, count == 1 ? "" : "s");
 }
 
 AccountHistory::AccountHistory(const Parts& parts)
@@ -83,7 +82,7 @@ Result<void> AccountHistory::load() {
   if (auto stored = MissingAccounts::parse(text, counters_.last_seq)) {
     missing_ = *std::move(stored);
   } else if (!text.empty() || !position_.note().listed.empty()) {
-    options_.notify(fmt::format(
+    options_.notify(base::format(
         "warning: {} is lost, damaged or ahead of the archive, so all accounts are asked again",
         jss::k_accounts_note_name));
     VARVE_TRY(position_.change_note([](jss::RecordNote& note) {
@@ -160,9 +159,9 @@ Result<void> AccountHistory::add(const AccountSet& accounts, const NameSet& coll
     }
   }
   add_accounts(accounts, collections, order != nullptr || repairs_gap);
-  options_.notify(fmt::format("asking the servers of {} for the history of {}",
-                              counted_accounts(accounts.size()),
-                              names_text(collections, "collections")));
+  options_.notify(base::format("asking the servers of {} for the history of {}",
+                               counted_accounts(accounts.size()),
+                               names_text(collections, "collections")));
   progress_.is_announced = true;
   next_report_us_ = world_.steady_us() + k_progress_interval_us;
   return follow_filter();
@@ -183,7 +182,7 @@ Result<std::set<std::uint64_t>> AccountHistory::keys_of(const RepairOrder& order
   const auto add_keys = [&](const std::vector<TimeSpan>& spans, std::string_view kind) {
     for (const TimeSpan& span : spans) {
       const std::string key =
-          fmt::format("{} {} {} {}", losses, span.since_us, span.until_us, kind);
+          base::format("{} {} {} {}", losses, span.since_us, span.until_us, kind);
       keys.insert(base::xxh3_64(base::as_bytes(key)));
     }
   };
@@ -419,13 +418,13 @@ void AccountHistory::report() {
   const std::size_t missing = missing_.accounts.size();
   if (!is_pending() && !is_unsaved_) {
     const Progress done = std::exchange(progress_, {});
-    options_.notify(fmt::format(
+    options_.notify(base::format(
         "fetched the history of {}: added {} record{} and deleted {}{}",
         counted_accounts(done.accounts), done.records, done.records == 1 ? "" : "s", done.deletes,
         missing == 0 ? "" : "; `varve info` lists " + counted_accounts(missing) + " as missing"));
   } else if (progress_.is_announced && world_.steady_us() >= next_report_us_) {
-    options_.notify(fmt::format("history: {} of {} listed", progress_.accounts,
-                                counted_accounts(progress_.accounts + missing)));
+    options_.notify(base::format("history: {} of {} listed", progress_.accounts,
+                                 counted_accounts(progress_.accounts + missing)));
     next_report_us_ = world_.steady_us() + k_progress_interval_us;
   }
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // How listings become rows, without undoing anything that the stream has recorded.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/marker_body.hpp"
 #include "jss/state/tombstones.hpp"
@@ -214,7 +214,7 @@ Result<void> AccountHistory::finish_merge() {
     }
     if (const std::uint64_t overlong = listing->overlong_records(); overlong != 0) {
       counters_.overlong_records += overlong;
-      options_.notify(fmt::format(
+      options_.notify(base::format(
           "warning: left out {} of the records of {}, because a key can have at most 255 bytes",
           overlong, did));
     }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What follows an attempt: the account's status, and when a missing account is asked again.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <deque>
 
+#include "base/format.hpp"
 #include "record/accounts/account_history.hpp"
 
 namespace varve::serve {
@@ -119,7 +119,7 @@ void AccountHistory::note_failure(const AccountListing& listing) {
   if (!was_settled && account.failures >= k_attempts_until_settled && !account.is_inactive &&
       ++reported_failures_ <= k_max_reported_accounts) {
     options_.notify(
-        fmt::format("warning: the history of {} is missing: {}", listing.did, account.reason));
+        base::format("warning: the history of {} is missing: {}", listing.did, account.reason));
   }
 }
 

@@ -3,10 +3,10 @@
 //
 // The note says up to which row the writers are known. A start reads the later rows, so neither a
 // crash, nor a run without a history, nor the limit of accounts loses a writer.
-#include <fmt/format.h>
 
 #include <utility>
 
+#include "base/format.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "record/accounts/account_history.hpp"
 
@@ -134,7 +134,7 @@ Result<void> AccountHistory::add_writers() {
     }
     has_unwatched_rows_ = true;
     if (!std::exchange(has_too_many_writers_, true)) {
-      options_.notify(fmt::format(
+      options_.notify(base::format(
           "warning: the history has reached {}, so further ones are not asked for their earlier "
           "records; raise the limit with --max-accounts",
           counted_accounts(options_.accounts->max_accounts)));

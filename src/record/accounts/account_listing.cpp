@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/accounts/account_listing.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <chrono>
 #include <utility>
 
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/marker_body.hpp"
@@ -99,7 +98,7 @@ void AccountListing::add_read(const ReadAccount& read) {
 Result<Inquiry::Question> AccountListing::question() const {
   const auto call = [this](const char* method, const std::string& more = {}) {
     return Question{server_,
-                    fmt::format("/xrpc/com.atproto.{}={}{}", method, encode_in_query(did), more)};
+                    base::format("/xrpc/com.atproto.{}={}{}", method, encode_in_query(did), more)};
   };
   const auto path = [](const std::string& collection, const std::string& rkey) {
     return "&collection=" + encode_in_query(collection) + "&rkey=" + encode_in_query(rkey);
@@ -113,8 +112,8 @@ Result<Inquiry::Question> AccountListing::question() const {
       return call("repo.describeRepo?repo");
     case Step::list:
       return call("repo.listRecords?repo",
-                  fmt::format("&collection={}&limit={}{}", encode_in_query(unlisted_.back()),
-                              k_page_sizes.at(page_size_), cursor_.parameter()));
+                  base::format("&collection={}&limit={}{}", encode_in_query(unlisted_.back()),
+                               k_page_sizes.at(page_size_), cursor_.parameter()));
     case Step::fetch_block:
       return call("sync.getRecord?did", path(unlisted_.back(), mismatched_.back().rkey));
     case Step::confirm_absence:
@@ -167,8 +166,8 @@ Result<bool> AccountListing::take(const RemoteAnswer& answer) {
   answer_bytes_ += answer.body.size();
   if (++answers_ > k_max_listing_answers || answer_bytes_ > k_max_listing_bytes) {
     return fail(ErrorCode::unsupported, k_listing_size_reason,
-                fmt::format("the listing exceeds {} pages or {}", k_max_listing_answers,
-                            size_in_words(k_max_listing_bytes)));
+                base::format("the listing exceeds {} pages or {}", k_max_listing_answers,
+                             size_in_words(k_max_listing_bytes)));
   }
   switch (step_) {
     case Step::read_status:
@@ -263,12 +262,12 @@ Result<bool> AccountListing::take_latest_commit(const RemoteAnswer& answer) {
 Result<bool> AccountListing::take_revision(std::string rev) {
   rev_ = std::move(rev);
   if (revision_of(rev_) < recorded_.rev) {
-    return wrong_answer(fmt::format("the server is stale: it has revision {}, and the archive {}",
-                                    rev_, revision_text(recorded_.rev)));
+    return wrong_answer(base::format("the server is stale: it has revision {}, and the archive {}",
+                                     rev_, revision_text(recorded_.rev)));
   }
   // Once recorded, it would make each honest listing look stale.
   if (revision_of(rev_) > revision_at(archive_.latest_plausible_us() + k_max_revision_lead_us)) {
-    return wrong_answer(fmt::format(
+    return wrong_answer(base::format(
         "the server's revision {} is in the future, unless this machine's clock is behind", rev_));
   }
   const ReportedStatus active{"", server_.origin};
@@ -429,7 +428,7 @@ Result<bool> AccountListing::take_absence(const RemoteAnswer& answer) {
                          (answer.status == 200 ? shows_no_record(answer.body)
                                                : is_plain_not_found(answer) && !was_record_served_);
   if (!is_absent) {
-    return wrong_answer(fmt::format(
+    return wrong_answer(base::format(
         "the server omits a record of {} from its list, but does not confirm that it is gone",
         collection));
   }

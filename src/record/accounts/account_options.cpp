@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/accounts/account_options.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "record/history/history_scope.hpp"
 #include "remote/address_rule.hpp"
 
@@ -30,12 +29,12 @@ Result<void> settle_service(const char* option, const char* usual, const Account
   const auto address = RemoteAddress::parse(url);
   if (!address) {
     return account_usage(
-        fmt::format("--{} '{}': expected http(s)://HOST[:PORT]", option, shown_address(url)));
+        base::format("--{} '{}': expected http(s)://HOST[:PORT]", option, shown_address(url)));
   }
   if (options.only_trusted && !is_this_machine(address->host) &&
       !AddressRule{options.trusted_hosts}.trusts(*address)) {
-    return account_usage(fmt::format("the stream is on loopback, so --{} needs --trust-host {}",
-                                     option, address->authority()));
+    return account_usage(base::format("the stream is on loopback, so --{} needs --trust-host {}",
+                                      option, address->authority()));
   }
   return {};
 }
@@ -91,7 +90,7 @@ Result<void> settle_account_options(std::span<const StreamAddress> streams,
   for (const std::string& host : accounts.trusted_hosts) {
     if (!is_host_pattern(host)) {
       return account_usage(
-          fmt::format("--trust-host '{}': expected HOST or HOST:PORT", shown_address(host)));
+          base::format("--trust-host '{}': expected HOST or HOST:PORT", shown_address(host)));
     }
   }
   accounts.only_trusted |= std::ranges::any_of(

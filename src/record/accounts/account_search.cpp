@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/accounts/account_search.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "base/assert.hpp"
+#include "base/format.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "record/accounts/account_answers.hpp"
 #include "record/accounts/account_options.hpp"
@@ -26,8 +25,8 @@ class AccountSearch::RelayListing final : public Inquiry {
     VARVE_ASSIGN(RemoteAddress relay, RemoteAddress::parse(search_.options_.relay));
     return Question{
         std::move(relay),
-        fmt::format("/xrpc/com.atproto.sync.listReposByCollection?collection={}&limit={}{}",
-                    encode_in_query(unlisted_.back()), k_accounts_per_page, cursor_.parameter()),
+        base::format("/xrpc/com.atproto.sync.listReposByCollection?collection={}&limit={}{}",
+                     encode_in_query(unlisted_.back()), k_accounts_per_page, cursor_.parameter()),
         true};
   }
 
@@ -70,10 +69,11 @@ Result<void> AccountSearch::add(std::string_view did) {
     return {};
   }
   if (found_.size() == options_.max_accounts) {
-    return fail(ErrorCode::invalid_argument, k_max_accounts_reason,
-                fmt::format("it concerns more than {} accounts, so none was asked; raise the limit "
-                            "with --max-accounts, or choose accounts with --did-file",
-                            options_.max_accounts));
+    return fail(
+        ErrorCode::invalid_argument, k_max_accounts_reason,
+        base::format("it concerns more than {} accounts, so none was asked; raise the limit "
+                     "with --max-accounts, or choose accounts with --did-file",
+                     options_.max_accounts));
   }
   found_.emplace(did);
   return {};

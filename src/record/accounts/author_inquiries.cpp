@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/accounts/author_inquiries.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "jss/lexicon/graphemes.hpp"
 #include "jss/lexicon/string_formats.hpp"
 #include "jss/payload/cid.hpp"
@@ -116,8 +115,8 @@ Result<bool> HandleInquiry::take(const RemoteAnswer& answer) {
 
 Result<Inquiry::Question> ProfileInquiry::question() const {
   return Question{server_,
-                  fmt::format("/xrpc/com.atproto.repo.getRecord?repo={}&collection={}&rkey={}",
-                              encode_in_query(did), k_profile_collection, k_profile_key)};
+                  base::format("/xrpc/com.atproto.repo.getRecord?repo={}&collection={}&rkey={}",
+                               encode_in_query(did), k_profile_collection, k_profile_key)};
 }
 
 Result<bool> ProfileInquiry::take(const RemoteAnswer& answer) {

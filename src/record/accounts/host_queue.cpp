@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/accounts/host_queue.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <new>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/interrupt.hpp"
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
@@ -41,9 +40,9 @@ constexpr std::uint64_t k_max_stranger_answer_bytes = std::uint64_t{8} << 20;
 constexpr int k_silences_per_answer = 4;  // its whole time
 
 std::string host_key(const Inquiry::Question& question) {
-  return fmt::format("{} {} {}{}", question.server.secure() ? "https" : "http",
-                     canonical_host(question.server.host), question.server.port,
-                     question.is_service ? " own" : "");
+  return base::format("{} {} {}{}", question.server.secure() ? "https" : "http",
+                      canonical_host(question.server.host), question.server.port,
+                      question.is_service ? " own" : "");
 }
 
 bool is_rate_limit(const RemoteAnswer& answer) {
@@ -185,7 +184,7 @@ void HostQueue::enqueue(Entry entry, Place place) {
   if (entry.spent_us > in_us(k_max_inquiry_time)) {
     end(std::move(entry),
         fail(ErrorCode::unsupported, k_listing_time_reason,
-             fmt::format("the listing takes more than {} hours", k_max_inquiry_time.count()),
+             base::format("the listing takes more than {} hours", k_max_inquiry_time.count()),
              question->server.origin));
     return;
   }

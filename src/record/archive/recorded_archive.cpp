@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/archive/recorded_archive.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <thread>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/interrupt.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/take_after.hpp"
@@ -148,8 +147,8 @@ Result<void> RecordedArchive::resume() {
     VARVE_TRY(open_writer());
     counters_.last_seq = writer_->next_seq() - 1;
     for (const WriteReport::Action& action : writer_->opening()) {
-      options_.notify(fmt::format("{}: recovery: {}, {} bytes at offset {} of {}", path_,
-                                  action.what, action.length, action.offset, action.file));
+      options_.notify(base::format("{}: recovery: {}, {} bytes at offset {} of {}", path_,
+                                   action.what, action.length, action.offset, action.file));
     }
     if (counters_.disk_full != 0) {
       remove_all_saved_tails();  // or the failed write would keep its space

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What a recorder does to its sealed segments: retention, compaction and indexing.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/interrupt.hpp"
 #include "jss/commands/set_aside.hpp"
 #include "jss/format.hpp"
@@ -140,7 +140,7 @@ void RecordedArchive::report_problem(std::string& last, const char* work, const 
   const std::string problem = error == nullptr ? std::string() : error->text();
   counters_.maintenance_failures += error == nullptr ? 0 : 1;
   if (std::exchange(last, problem) != problem && error != nullptr) {
-    options_.notify(fmt::format("warning: {} failed: {}", work, problem));
+    options_.notify(base::format("warning: {} failed: {}", work, problem));
   }
 }
 
@@ -224,7 +224,7 @@ std::uint64_t RecordedArchive::remove_expired(const Retention& keep, Urgency urg
   const bool is_off = options_.keep.age && counters_.state == RecordState::live &&
                       std::abs(local_us - now_us) > RetentionClock::k_tolerance_us;
   if (!std::exchange(clock_is_off_, is_off) && is_off) {
-    options_.notify(fmt::format(
+    options_.notify(base::format(
         "warning: this machine's clock is {} h {} the source and the archive; --keep ignores it",
         std::abs(local_us - now_us) / in_us(std::chrono::hours(1)),
         local_us > now_us ? "ahead of" : "behind"));

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/archive/retention.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdlib>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 #include "engine/files/safe_change.hpp"
 #include "io/disk_reserve.hpp"
@@ -228,7 +227,7 @@ Result<std::uint64_t> apply_retention(io::Directory& directory, jss::Archive& ar
 
 std::string describe_retention(io::Directory& directory, jss::Archive& archive,
                                const Retention& keep, std::int64_t now_us) {
-  std::string rule = fmt::format(
+  std::string rule = base::format(
       "--keep removes the segments {}{}{}", keep.age ? "older than " + age_in_words(*keep.age) : "",
       keep.age && keep.bytes ? ", and those " : "",
       keep.bytes ? "before the newest " + size_in_words(*keep.bytes) : "");
@@ -242,10 +241,10 @@ std::string describe_retention(io::Directory& directory, jss::Archive& archive,
     all_bytes += archive.members()[at].identity.size_bytes;
     removed_bytes = at < removed ? all_bytes : removed_bytes;
   }
-  return fmt::format("{}{}: now {} of {} segments, {} of {}",
-                     2 * removed_bytes > all_bytes ? "warning: " : "", rule, removed,
-                     archive.members().size(), size_in_words(removed_bytes),
-                     size_in_words(all_bytes));
+  return base::format("{}{}: now {} of {} segments, {} of {}",
+                      2 * removed_bytes > all_bytes ? "warning: " : "", rule, removed,
+                      archive.members().size(), size_in_words(removed_bytes),
+                      size_in_words(all_bytes));
 }
 
 std::string describe_displacement(const jss::Archive& archive, std::uint64_t keep_bytes,
@@ -261,15 +260,15 @@ std::string describe_displacement(const jss::Archive& archive, std::uint64_t kee
     bytes -= segment->identity.size_bytes;
     rows = "all recorded rows, including the newest";
     if (bytes > jss::k_header_bytes) {
-      rows = fmt::format("the recorded rows up to seq {}, of ", segment->head.header.max_seq);
+      rows = base::format("the recorded rows up to seq {}, of ", segment->head.header.max_seq);
       base::append_rfc3339(rows, segment->head.header.max_witnessed_at);
     }
   }
   if (rows.empty()) {
-    return fmt::format("if this fetch adds more than {}, --keep removes the oldest recorded rows",
-                       free);
+    return base::format("if this fetch adds more than {}, --keep removes the oldest recorded rows",
+                        free);
   }
-  return fmt::format(
+  return base::format(
       "warning: this fetch reads up to {}, and --keep has {} free, so it may remove {}; to keep "
       "them, stop now, and repeat the command with {}",
       size_in_words(added_bytes), free, rows, remedy);

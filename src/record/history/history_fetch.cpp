@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/history/history_fetch.hpp"
 
-#include <fmt/format.h>
-
 #include <cerrno>
 #include <set>
 #include <utility>
 
+#include "base/format.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "model/continuity.hpp"
 #include "record/decisions.hpp"
@@ -22,7 +21,7 @@ namespace {
 constexpr std::int64_t k_replay_timeouts = 10;
 
 std::unexpected<Error> with_key_remedy(Error error) {
-  error.message += error.system_errno == EACCES ? fmt::format("; {}", k_key_remedy) : "";
+  error.message += error.system_errno == EACCES ? base::format("; {}", k_key_remedy) : "";
   return std::unexpected(std::move(error));
 }
 
@@ -309,7 +308,7 @@ Result<HistoryFetch::Coverage> HistoryFetch::judge_gaps(Source& source) {
 // Not an I/O error, which would count as transient.
 Error HistoryFetch::unwitnessed(std::int64_t since_us) const {
   return fail(ErrorCode::unsupported, model::k_gap_reason,
-              fmt::format(
+              base::format(
                   "the server has witnessed only the events since {}, and knows no earlier "
                   "deletion or takedown{}",
                   time_in_words(since_us),

@@ -2,13 +2,12 @@
 // Runs a job that the keeper has chosen: downloads it, appends its rows, and retries it.
 #include "record/history/history_job.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <new>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/interrupt.hpp"
 #include "jss/state/tombstones.hpp"
 #include "record/accounts/account_history.hpp"
@@ -26,7 +25,7 @@ constexpr unsigned k_max_gap_pause_doublings = 17;
 
 std::string spans_text(const std::vector<TimeSpan>& spans) {
   const TimeSpan all{spans.front().since_us, spans.back().until_us};
-  return (spans.size() > 1 ? fmt::format(", in {} periods", spans.size()) : "") +
+  return (spans.size() > 1 ? base::format(", in {} periods", spans.size()) : "") +
          (all.since_us != INT64_MIN ? ", since " + time_in_words(all.since_us) : "") +
          (all.until_us != INT64_MAX ? ", until " + time_in_words(all.until_us) : "");
 }
@@ -79,7 +78,7 @@ void HistoryKeeper::Job::watch(const jss::Event& row) {
 
 void HistoryKeeper::announce(const Job& job, std::uint64_t bytes) const {
   const bool is_partial = job.diff.terms.is_partial;
-  options_.notify(fmt::format(
+  options_.notify(base::format(
       "fetching the history of {} from {}{}{}", job.diff.terms.scope.text(), job.host,
       spans_text(job.spans),
       bytes == 0 ? "" : (is_partial ? ": up to " : ", whose archive has ") + size_in_words(bytes)));
@@ -133,9 +132,9 @@ Result<void> HistoryKeeper::append_block() {
   }
   VARVE_ASSIGN(const auto block, job.diff.changes.next());
   if (block.empty()) {
-    options_.notify(fmt::format("fetched the history of {}: added {} record{} and deleted {}",
-                                job.diff.terms.scope.text(), job.records,
-                                job.records == 1 ? "" : "s", job.deletes));
+    options_.notify(base::format("fetched the history of {}: added {} record{} and deleted {}",
+                                 job.diff.terms.scope.text(), job.records,
+                                 job.records == 1 ? "" : "s", job.deletes));
     if (job.ordered_until_us) {
       const auto& lack = job.outcome->refusal ? job.outcome->refusal : job.outcome->unwitnessed;
       if (lack && !accounts_) {
@@ -155,9 +154,9 @@ Result<void> HistoryKeeper::append_block() {
     }
     if (job.diff.unknown_records != 0 && !job.outcome->refusal) {
       options_.notify(
-          fmt::format("warning: the server lacks {} of the recorded records, but does not show "
-                      "that they were deleted; they are kept",
-                      job.diff.unknown_records));
+          base::format("warning: the server lacks {} of the recorded records, but does not show "
+                       "that they were deleted; they are kept",
+                       job.diff.unknown_records));
     }
     return finish();
   }
@@ -198,7 +197,7 @@ void HistoryKeeper::note_unfetched_gaps(const RecordHost& host) {
     unfetched_gaps_ = std::move(error);
   } else {
     options_.notify(
-        fmt::format("warning: {}; retrying in {} s", error.text(), pause_us / 1'000'000));
+        base::format("warning: {}; retrying in {} s", error.text(), pause_us / 1'000'000));
   }
 }
 
@@ -263,8 +262,8 @@ Flow<> HistoryKeeper::retry(const RecordHost& host, Error error) {
   if (has_appended) {
     return std::unexpected(std::move(error));  // a rewind in progress may have lost its index
   }
-  options_.notify(fmt::format("warning: {}; {} in {} s", error.text(),
-                              resumes ? "continuing" : "retrying", pause_us / 1'000'000));
+  options_.notify(base::format("warning: {}; {} in {} s", error.text(),
+                               resumes ? "continuing" : "retrying", pause_us / 1'000'000));
   return {};
 }
 

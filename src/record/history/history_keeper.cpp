@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/history/history_keeper.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/read/note_file.hpp"
 #include "jss/read/note_json.hpp"
@@ -52,9 +51,9 @@ Result<void> check_refetch(const RecordOptions& options, const FeedFilter& filte
     if (name != jss::k_all_accounts && name != k_incomplete_accounts && name != k_recorded_gaps &&
         !(jss::is_did(name) && accounts.includes(name))) {
       return fail(ErrorCode::invalid_argument, "refetch",
-                  fmt::format("--refetch '{}': expected all, incomplete, or the DID of an account "
-                              "that is being recorded; or gaps, for only the recorded gaps",
-                              name));
+                  base::format("--refetch '{}': expected all, incomplete, or the DID of an account "
+                               "that is being recorded; or gaps, for only the recorded gaps",
+                               name));
     }
   }
   const char* problem = nullptr;

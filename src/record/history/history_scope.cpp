@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/history/history_scope.hpp"
 
-#include <fmt/format.h>
-
+#include "base/format.hpp"
 #include "jss/read/note_file.hpp"
 #include "jss/read/note_json.hpp"
 
@@ -29,9 +28,9 @@ Json names_json(const NameSet& set) {
 }
 
 std::string names_text(const NameSet& set, const char* plural) {
-  return set.is_all              ? fmt::format("all {}", plural)
+  return set.is_all              ? base::format("all {}", plural)
          : set.names.size() == 1 ? *set.names.begin()
-                                 : fmt::format("{} {}", set.names.size(), plural);
+                                 : base::format("{} {}", set.names.size(), plural);
 }
 
 bool NameSet::includes(std::string_view name) const {

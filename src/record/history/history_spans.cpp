@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/history/history_spans.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 
+#include "base/format.hpp"
 #include "jss/format.hpp"
 #include "model/gap_list.hpp"
 
@@ -188,8 +186,8 @@ std::string unwitnessed_advice(const RecordOptions& options,
   advice += is_feed ? " --catch-up" : " --refetch gaps --catch-up";
   // No spare is asked. Its own outage may have caused the gap, and its log would not show that.
   if (!spares.empty()) {
-    advice +=
-        fmt::format("; {} will do if it was running throughout the gap", fmt::join(spares, " or "));
+    advice += base::format("; {} will do if it was running throughout the gap",
+                           base::join(spares, " or "));
   }
   advice += is_feed ? "; to give up, run it once with --accept-gaps --catch-up"
                     : "; to give up, accept the loss with `varve gaps`";

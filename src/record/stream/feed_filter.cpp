@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/stream/feed_filter.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <set>
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "io/text/text_file.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/payload/identifiers.hpp"
@@ -41,13 +40,13 @@ std::string hash_of_filters(const std::vector<FilterTerm>& filters) {
   for (const std::string& term : terms) {
     text += term;
   }
-  return text.empty() ? text : fmt::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
+  return text.empty() ? text : base::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
 }
 
 }  // namespace
 
 std::string whole_feed_warning(std::size_t accounts, const RecordOptions& options) {
-  return fmt::format(
+  return base::format(
       "warning: the server does not take a list of {} DIDs; fetching the events of all accounts "
       "and filtering them locally, which costs the traffic of the whole feed{}",
       accounts, options.compress ? "" : "; --compress and --collection reduce it");
@@ -79,11 +78,11 @@ Result<void> FeedFilter::read_accounts(std::vector<FilterTerm>& terms) const {
       continue;
     }
     if (!jss::is_did(line)) {
-      return invalid(fmt::format("line {} is not a DID; write one DID per line{}", number,
-                                 jss::handle_advice(line)));
+      return invalid(base::format("line {} is not a DID; write one DID per line{}", number,
+                                  jss::handle_advice(line)));
     }
     if (is_mistyped_plc(line) && !std::exchange(has_warned, true)) {
-      options_.notify(fmt::format(
+      options_.notify(base::format(
           "warning: {}: line {} probably matches no account, because a did:plc has 24 lower-case "
           "letters and digits; check it and the later lines",
           options_.did_file, number));
@@ -154,8 +153,8 @@ void FeedFilter::reload(const std::function<bool()>& stop) {
     options_.notify("warning: " + loaded.error().text() + "; the previous accounts still apply");
     return;
   }
-  options_.notify(fmt::format("read {} again; the number of accounts is now {}", options_.did_file,
-                              rows_.did_keys().size()));
+  options_.notify(base::format("read {} again; the number of accounts is now {}", options_.did_file,
+                               rows_.did_keys().size()));
 }
 
 }  // namespace varve::serve

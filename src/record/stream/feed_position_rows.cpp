@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // How an event becomes a row: whether it is new, its seq, and the resyncs that a rewind repairs.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "jss/state/tombstones.hpp"
 #include "record/stream/feed_position.hpp"
@@ -148,7 +148,7 @@ Result<void> FeedPosition::abandon(const Resync& resync) {
     // A host that resumed by seq would finish the resync without ending the doubt.
     forget_seqs();
     VARVE_TRY(save_note());
-    options_.notify(fmt::format(
+    options_.notify(base::format(
         "warning: the resync of {} may be unfinished; `varve info` lists the account as incomplete "
         "until its next resync",
         resync.did));

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/stream/web_socket_client.hpp"
 
-#include <fmt/format.h>
 #include <openssl/evp.h>
 #include <wslay/wslay.h>
 
@@ -12,6 +11,7 @@
 #include <new>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "base/time_text.hpp"
@@ -147,7 +147,7 @@ class UpgradeReader {
 
 std::string upgrade_request(const RemoteAddress& address, const WebSocketClient::Request& request,
                             const std::string& key, const std::string& api_key) {
-  std::string text = fmt::format(
+  std::string text = base::format(
       "GET {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: varve\r\nConnection: Upgrade\r\n"
       "Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {}\r\n",
       request.target, address.authority(), key);
@@ -155,7 +155,7 @@ std::string upgrade_request(const RemoteAddress& address, const WebSocketClient:
     text += "Sec-WebSocket-Protocol: " + request.subprotocol + "\r\n";
   }
   if (request.asks_for_end_mark) {
-    text += fmt::format("{}: 1\r\n", jss::k_end_mark_header);
+    text += base::format("{}: 1\r\n", jss::k_end_mark_header);
   }
   if (!api_key.empty()) {
     text += "Authorization: Bearer " + api_key + "\r\n";
@@ -328,16 +328,16 @@ Result<void> WebSocketClient::take_control(std::uint8_t opcode) {
   if (payload.size() < 2) {
     return socket_fault("the server closed the stream");
   }
-  return socket_fault(fmt::format("the server closed the stream with code {}{}{}",
-                                  base::u16be(base::as_bytes(payload).data()),
-                                  payload.size() > 2 ? ": " : "", payload.substr(2)));
+  return socket_fault(base::format("the server closed the stream with code {}{}{}",
+                                   base::u16be(base::as_bytes(payload).data()),
+                                   payload.size() > 2 ? ": " : "", payload.substr(2)));
 }
 
 Result<void> WebSocketClient::check_silence() {
   const Clock::time_point now = Clock::now();
   if (now - heard_at_ >= silence_ && pinged_at_ > heard_at_ && now - pinged_at_ >= silence_ / 3) {
-    return socket_fault(fmt::format("the server has been silent for {:.0f} s",
-                                    std::chrono::duration<double>(now - heard_at_).count()));
+    return socket_fault(base::format("the server has been silent for {:.0f} s",
+                                     std::chrono::duration<double>(now - heard_at_).count()));
   }
   if (now - heard_at_ >= silence_ / 3 && pinged_at_ <= heard_at_) {
     pinged_at_ = now;

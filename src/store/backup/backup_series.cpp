@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/backup/backup_series.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <functional>
 #include <ranges>
 
 #include "base/ensure.hpp"
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/copy_catalogue.hpp"
@@ -94,8 +92,8 @@ class SeriesBackup {
     VARVE_ASSIGN(auto entries, list_series(run_.files, run_.series.directory));
     std::erase_if(entries, [&](const SeriesEntry& entry) { return entry.stem != stem_; });
     last_number_ = entries.empty() ? 0 : entries.front().number;
-    name_ = fmt::format("{}-{:06}-{}", stem_, last_number_ + 1,
-                        model::time_in_name(run_.environment.now_us()));
+    name_ = base::format("{}-{:06}-{}", stem_, last_number_ + 1,
+                         model::time_in_name(run_.environment.now_us()));
     run_.earlier.clear();
     for (SeriesEntry& entry : entries) {
       if (is_own(entry)) {
@@ -234,7 +232,7 @@ class SeriesBackup {
     if (!report && io::is_out_of_space(report.error()) && run_.series.keep_last) {
       report.error().message += "; no backup is removed before a new one verifies";
       if (const std::vector<std::string> spare = spare_backups(run_); !spare.empty()) {
-        report.error().message += fmt::format(", but you can delete {}", fmt::join(spare, ", "));
+        report.error().message += base::format(", but you can delete {}", base::join(spare, ", "));
       }
     }
     return report;
@@ -276,7 +274,7 @@ class SeriesBackup {
   // Returns the message for the new backup at `place`, which does not verify.
   std::string thin_after(const std::string& place) const {
     const bool thins = run_.series.keep_daily.has_value();
-    std::string message = fmt::format(
+    std::string message = base::format(
         "the new backup does not verify, so no {} one was removed; run `varve verify` on it and "
         "on the store",
         thins ? "verified" : "earlier");
@@ -287,7 +285,7 @@ class SeriesBackup {
     } else if (const auto count = std::ranges::find(run_.earlier, true, &SeriesEntry::verified) -
                                   run_.earlier.begin();
                count > 0) {
-      message += fmt::format(
+      message += base::format(
           "; {} unverified backups have piled up, and --keep-last removes none of them until the "
           "store is repaired",
           count + 1);
@@ -359,7 +357,7 @@ class SeriesBackup {
                          " are never removed, because the store has another path now");
     }
     if (!warnings.empty()) {
-      report.detail.set("warning", fmt::format("{}", fmt::join(warnings, "; ")));
+      report.detail.set("warning", base::join(warnings, "; "));
     }
     return {};
   }

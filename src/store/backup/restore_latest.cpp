@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/backup/restore_latest.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <set>
 
+#include "base/format.hpp"
 #include "engine/backup/catalogue_check.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/fill/overlay.hpp"
@@ -46,10 +44,10 @@ Result<std::vector<SeriesEntry>> series_for(io::FileSystem& files, const Restore
   origins.erase("");
   if (origins.size() > 1 || is_foreign) {
     return fail(ErrorCode::invalid_argument, "usage",
-                fmt::format("this directory has backups of {}; {}name one of the backups instead",
-                            fmt::join(origins, " and "),
-                            origins.contains(origin) ? "none of the target's own has verified, so "
-                                                     : "restore to one of these paths, or "),
+                base::format("this directory has backups of {}; {}name one of the backups instead",
+                             base::join(origins, " and "),
+                             origins.contains(origin) ? "none of the target's own has verified, so "
+                                                      : "restore to one of these paths, or "),
                 request.backup);
   }
   if (entries.empty()) {
@@ -102,9 +100,9 @@ Result<LatestBackup> find_latest_backup(std::span<const Format* const> formats,
     return LatestBackup{place, std::move(warnings), {std::next(entry), entries.end()}};
   }
   return fail(ErrorCode::damaged, "backup-unverified",
-              fmt::format("no backup here is good, so nothing was restored: {}; `varve salvage "
-                          "BACKUP -o STORE` saves the intact records of a damaged one",
-                          fmt::join(warnings, "; ")),
+              base::format("no backup here is good, so nothing was restored: {}; `varve salvage "
+                           "BACKUP -o STORE` saves the intact records of a damaged one",
+                           base::join(warnings, "; ")),
               directory);
 }
 
@@ -125,7 +123,7 @@ Result<Restored> restore_latest(std::span<const Format* const> formats, io::File
   model::remove_member(restored.report.detail, "warning");
   restored.report.detail.set("backup", request.backup);
   if (!warnings.empty()) {
-    restored.report.detail.set("warning", fmt::format("{}", fmt::join(warnings, "; ")));
+    restored.report.detail.set("warning", base::join(warnings, "; "));
   }
   return restored;
 }

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/backup/series_pruning.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <ranges>
@@ -10,6 +8,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "engine/backup/continuation.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/shared_history.hpp"
@@ -74,7 +73,7 @@ class SeriesPruning {
       }
       if (const std::string why = why_kept(plan[i], facts_[i], surveyed_[i].error);
           !why.empty() && !(is_accepted && is_silent_once_accepted(plan[i]))) {
-        out.warnings.push_back(fmt::format("{} is kept: {}", name, why));
+        out.warnings.push_back(base::format("{} is kept: {}", name, why));
       }
     }
     // Oldest first, so that after a crash each backup that is left still has its successor.
@@ -303,7 +302,7 @@ class SeriesPruning {
   // Only a backup that is still as it was then can have the note with this text.
   Result<std::string> checked_text(const std::string& name) const {
     VARVE_ASSIGN(const std::uint64_t fingerprint, fingerprint_at(place_of(name)));
-    return fmt::format("{}{:016x}\n", k_checked_text, fingerprint);
+    return base::format("{}{:016x}\n", k_checked_text, fingerprint);
   }
 
   bool was_checked(const std::string& name) const {

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/repair/candidate_search.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -10,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/format.hpp"
 #include "base/words.hpp"
 #include "engine/fill/fill.hpp"
 #include "model/effect.hpp"
@@ -114,11 +113,12 @@ class CandidateSearch {
     }
     plan_.passed_over.push_back(model::consequence_of(
         "backups_unused", Bound::exact, 1,
-        fmt::format("a backup has up to {} that this repair loses, unless they are newer than it, "
-                    "but a restore would undo later changes; if those were only a migration, which "
-                    "the program repeats, use `{}`",
-                    model::count_of(regained->count, "entry", "entries"),
-                    restore_command(store_.name, store_.request, backup.path))));
+        base::format(
+            "a backup has up to {} that this repair loses, unless they are newer than it, "
+            "but a restore would undo later changes; if those were only a migration, which "
+            "the program repeats, use `{}`",
+            model::count_of(regained->count, "entry", "entries"),
+            restore_command(store_.name, store_.request, backup.path))));
   }
 
   // A way that states no loss must also pass the comparison that a clean store gets.

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/repair/chosen_repair.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cstdint>
 #include <functional>
@@ -12,6 +10,7 @@
 #include <utility>
 
 #include "base/assert.hpp"
+#include "base/format.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/side_files.hpp"
 #include "engine/fill/fill.hpp"
@@ -51,11 +50,11 @@ Result<std::string> new_place_text(const RepairSubject& store, const RepairPlan&
   const std::uint64_t saved = *tried->saved;
   const std::uint64_t place = tried->number;
   if (saved < place) {
-    return fmt::format(
+    return base::format(
         "{}; unless it had taken them, it has missed the dropped records {} to {}, so keep {}",
         at_first, saved, place - 1, plan.places_from);
   }
-  return fmt::format("at record {}, from its place in the backup", place);
+  return base::format("at record {}, from its place in the backup", place);
 }
 
 // Until they are registered again, the writer may drop records that they have not taken.
@@ -168,8 +167,8 @@ void plan_settings_after_restore(const RepairSubject& store, RepairPlan& plan) {
           is_lost(file)) {
         plan.add_harm(
             model::consequence_of("policy_changes", Bound::at_least, 0,
-                                  fmt::format("{} may be taken from {}; {}", file, backup.path,
-                                              model::effect_of_older_copy(*found.rule, file))));
+                                  base::format("{} may be taken from {}; {}", file, backup.path,
+                                               model::effect_of_older_copy(*found.rule, file))));
         plan.fills_settings = true;
         return;
       }
@@ -205,7 +204,7 @@ void name_unreadable_files(const RepairSubject& store, RepairPlan& plan) {
   if (!files.empty()) {
     plan.report.consequences.push_back(model::consequence_of(
         "bad_sectors", Bound::at_least, 1,
-        fmt::format(
+        base::format(
             "the disk cannot read some sectors of {}{}; check it (dmesg, smartctl) before "
             "you use it again",
             files.front(),
@@ -232,8 +231,8 @@ void RepairPlan::use_backup(const StoreBackup& backup) {
 Consequence loss_of_missing_store(const RepairSubject& store) {
   return model::consequence_of(
       "store_missing", Bound::at_least, 0,
-      fmt::format("whatever was written after the backup is lost{}",
-                  store.traits().counts_entries ? "" : ", and new records will take its numbers"));
+      base::format("whatever was written after the backup is lost{}",
+                   store.traits().counts_entries ? "" : ", and new records will take its numbers"));
 }
 
 Consequence loss_of_rolled_back_queue() {

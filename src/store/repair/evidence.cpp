@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/repair/evidence.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -12,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/format.hpp"
 #include "engine/backup/intent.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/other_reading.hpp"
@@ -398,10 +397,10 @@ class Gatherer {
     } else if (lacks.value_or(!states_loss && !store_.traits().counts_entries)) {
       plan_.add_harm(model::consequence_of(
           "backup_has_more", Bound::at_least, 0,
-          fmt::format("the store was created again or replaced, and {} records of its backup; "
-                      "unless that is intended, use `{}`",
-                      lacks.has_value() ? "lacks" : "may lack",
-                      restore_command(store_.name, store_.request, newest->path))));
+          base::format("the store was created again or replaced, and {} records of its backup; "
+                       "unless that is intended, use `{}`",
+                       lacks.has_value() ? "lacks" : "may lack",
+                       restore_command(store_.name, store_.request, newest->path))));
     }
   }
 
@@ -433,9 +432,9 @@ Result<Evidence> gather(RepairSubject& store) {
   for (const auto& [place, error] : unreadable) {
     out.candidate.passed_over.push_back(model::consequence_of(
         "backup_unreadable", Bound::exact, 1,
-        fmt::format("{} is passed over, because it cannot be read ({}); it may have more than the "
-                    "other backups",
-                    place, error.message)));
+        base::format("{} is passed over, because it cannot be read ({}); it may have more than the "
+                     "other backups",
+                     place, error.message)));
   }
   return out;
 }

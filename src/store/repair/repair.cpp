@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/repair/repair.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <cstdint>
@@ -12,6 +10,7 @@
 #include <vector>
 
 #include "base/article.hpp"
+#include "base/format.hpp"
 #include "base/words.hpp"
 #include "engine/files/inner_swap.hpp"
 #include "engine/fill/survey.hpp"
@@ -245,8 +244,8 @@ Result<RepairReport> repair_watched(std::span<const Format* const> formats, Erro
           return spec.name == option.first && base::lists_word(spec.verbs, "repair");
         })) {
       return fail(ErrorCode::invalid_argument, "usage",
-                  fmt::format("the option {} does not apply to the repair of {} store",
-                              option.first, base::with_article(found->name())));
+                  base::format("the option {} does not apply to the repair of {} store",
+                               option.first, base::with_article(found->name())));
     }
   }
   auto report = repair_store(formats, *found, files, path, request);

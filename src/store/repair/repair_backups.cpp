@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/repair/repair_backups.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -15,6 +13,7 @@
 #include <set>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/shell_word.hpp"
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/copy_catalogue.hpp"
@@ -251,7 +250,7 @@ std::string command_for(const std::string& store, const RepairRequest& request) 
     command += " --" + name + ' ' + base::shell_word(value);
   }
   if (request.max_memory_bytes != RepairRequest().max_memory_bytes) {
-    command += fmt::format(" --max-memory {}", request.max_memory_bytes);
+    command += base::format(" --max-memory {}", request.max_memory_bytes);
   }
   return command;
 }

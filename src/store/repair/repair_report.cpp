@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A RepairReport as one line, as an exit code and as JSON.
-#include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -9,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 #include "base/shell_word.hpp"
 #include "model/consequences.hpp"
@@ -64,7 +63,7 @@ std::string amount_lost(const RepairReport& report, const EffectRule::Noun& noun
   }
   if (count == 0) {
     return bound == Bound::at_least
-               ? fmt::format("an unknown number of {}{}", noun.many, may_be_none ? ", if any" : "")
+               ? base::format("an unknown number of {}{}", noun.many, may_be_none ? ", if any" : "")
                : "";
   }
   constexpr std::array k_bounds{"", "up to ", "at least "};
@@ -92,9 +91,9 @@ std::string harm_text(const RepairReport& report, bool is_done) {
   }
   std::string out = is_done ? "Nothing was lost." : "The repair loses nothing.";
   if (!losses.empty()) {
-    out = fmt::format("{} {}.", is_done ? "Lost:" : "The repair loses", fmt::join(losses, "; "));
+    out = base::format("{} {}.", is_done ? "Lost:" : "The repair loses", base::join(losses, "; "));
   } else if (!doubts.empty()) {
-    out = fmt::format("No loss is known, but {}.", fmt::join(doubts, ", and "));
+    out = base::format("No loss is known, but {}.", base::join(doubts, ", and "));
   } else if (is_done && model::has_effect(report.consequences, "earlier_loss")) {
     out = "This repair lost no record, but a backup may have more.";
   } else if (model::has_effect(report.consequences, "jobs_held")) {  // they may lack later events
@@ -103,8 +102,8 @@ std::string harm_text(const RepairReport& report, bool is_done) {
     out = is_done ? "No record was lost." : "The repair loses no record.";
   }
   if (const Consequence* const held = model::find_effect(report.consequences, "jobs_held")) {
-    out +=
-        fmt::format(" {} {}.", is_done ? "Held:" : "It holds", model::count_of(held->count, "job"));
+    out += base::format(" {} {}.", is_done ? "Held:" : "It holds",
+                        model::count_of(held->count, "job"));
   }
   return out;
 }
@@ -149,18 +148,18 @@ std::string summary(const RepairReport& report) {
                                   model::has_effect(report.consequences, "earlier_loss");
     return report.consequences.empty()
                ? report.path + " is healthy. Nothing was changed."
-               : fmt::format("{} is healthy, apart from {}{}. Nothing was changed.", report.path,
-                             model::count_of(report.consequences.size(), "warning"),
-                             may_lack_records ? ": a backup may have records that it lacks" : "");
+               : base::format("{} is healthy, apart from {}{}. Nothing was changed.", report.path,
+                              model::count_of(report.consequences.size(), "warning"),
+                              may_lack_records ? ": a backup may have records that it lacks" : "");
   }
   if (report.outcome != RepairOutcome::repaired) {
-    return fmt::format("Nothing was changed. {} To carry it out, run: {}", harm_text(report, false),
-                       report.command);
+    return base::format("Nothing was changed. {} To carry it out, run: {}",
+                        harm_text(report, false), report.command);
   }
   std::vector<std::string> steps = phrases_for(report, &EffectRule::next);
   steps.emplace_back(steps.empty() ? "start its writer" : "then start its writer");
-  return fmt::format("{} is repaired. {} Next, {}.", report.path, harm_text(report, true),
-                     fmt::join(steps, "; "));
+  return base::format("{} is repaired. {} Next, {}.", report.path, harm_text(report, true),
+                      base::join(steps, "; "));
 }
 
 int exit_code(const RepairReport& report) {

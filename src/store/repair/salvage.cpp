@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/repair/salvage.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <charconv>
 #include <iterator>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/size_text.hpp"
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/intent.hpp"
@@ -122,7 +121,7 @@ Result<MaxLoss> parse_max_loss(const std::string& text) {
   const auto [end, error] = std::from_chars(text.data(), last, value);
   if (error != std::errc() || end != last || !(value >= 0 && value <= 100)) {
     return fail(ErrorCode::invalid_argument, "max-loss",
-                fmt::format("--max-loss '{}': expected a size such as 64K, or 0% to 100%", text));
+                base::format("--max-loss '{}': expected a size such as 64K, or 0% to 100%", text));
   }
   out.percent = value;
   return out;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include <fmt/format.h>
 #include <openssl/crypto.h>
 #include <xxhash.h>
 #include <zstd.h>
 
+#include "base/format.hpp"
 #include "base/library_versions.hpp"
 #include "varve/store.hpp"
 
@@ -19,13 +19,13 @@ std::string version_details() {
   const char* path = "generic";
 #endif
   const auto line = [](std::string_view name, std::string_view version) {
-    return version.empty() ? std::string() : fmt::format("{} {}\n", name, version);
+    return version.empty() ? std::string() : base::format("{} {}\n", name, version);
   };
-  return fmt::format("zstd {}\n{}xxhash {}.{}.{}\n{}{}\ncpu path: {}\n", ZSTD_versionString(),
-                     line("lz4", base::lz4_version()), XXH_versionNumber() / 10000,
-                     XXH_versionNumber() / 100 % 100, XXH_versionNumber() % 100,
-                     line("sqlite", base::sqlite_version()), OpenSSL_version(OPENSSL_VERSION),
-                     path);
+  return base::format("zstd {}\n{}xxhash {}.{}.{}\n{}{}\ncpu path: {}\n", ZSTD_versionString(),
+                      line("lz4", base::lz4_version()), XXH_versionNumber() / 10000,
+                      XXH_versionNumber() / 100 % 100, XXH_versionNumber() % 100,
+                      line("sqlite", base::sqlite_version()), OpenSSL_version(OPENSSL_VERSION),
+                      path);
 }
 
 }  // namespace varve

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/admin/affected_jobs.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <iterator>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/text_coding.hpp"
 #include "model/consequences.hpp"
 #include "model/effect.hpp"
@@ -72,10 +71,10 @@ std::vector<Consequence> AffectedJobs::consequences(bool holds) && {
   std::vector<Consequence> out;
   add_listed_jobs(
       out, "jobs_held", held_,
-      fmt::format(
+      base::format(
           " will be held{}; review `varve job list STORE --held`, then use `varve job cancel` "
           "or `varve job release`",
-          known == 0 ? "" : fmt::format(" (known to have run or been cancelled: {})", known)));
+          known == 0 ? "" : base::format(" (known to have run or been cancelled: {})", known)));
   add_repeated(out);
   add_lost(out);
   if (schedules != 0) {
@@ -97,9 +96,9 @@ void AffectedJobs::add_repeated(std::vector<Consequence>& out) {
         lost_records > 0U ? std::min(count, lost_records.value_or(0)) : count;
     out.push_back(model::consequence_of(
         "jobs_may_run_again", model::Bound::at_most, most,
-        fmt::format("{}{} may run again, because a run or a cancellation may be lost",
-                    most == count ? "" : model::count_of(most, "job") + " out of ",
-                    model::count_of(count, "job")),
+        base::format("{}{} may run again, because a run or a cancellation may be lost",
+                     most == count ? "" : model::count_of(most, "job") + " out of ",
+                     model::count_of(count, "job")),
         std::move(perhaps_again_)));
   }
 }
@@ -116,8 +115,8 @@ void AffectedJobs::add_lost(std::vector<Consequence>& out) {
     const std::uint64_t most = *lost_records - lost_insertions;
     out.push_back(model::consequence_of(
         "jobs_may_vanish", model::Bound::at_most, most,
-        fmt::format("up to {} may vanish unlisted, one for each {}lost record",
-                    model::count_of(most, "accepted job"), lost_insertions != 0 ? "other " : "")));
+        base::format("up to {} may vanish unlisted, one for each {}lost record",
+                     model::count_of(most, "accepted job"), lost_insertions != 0 ? "other " : "")));
   }
 }
 

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/admin/other_jobs.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cstdint>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/shell_word.hpp"
 #include "model/consequences.hpp"
 #include "model/effect.hpp"
@@ -102,10 +101,10 @@ void state_joined_jobs(const BackupJobs& taken, Json::Array left, Json::Array sc
   if (const std::uint64_t count = schedules.size(); count != 0) {
     out.push_back(model::consequence_of(
         "follow_up", model::Bound::exact, count,
-        fmt::format("the backup differs in {}, which no repair takes; before it expires, "
-                    "read `varve job schedules {} --json`, and let your program declare "
-                    "those that you want again",
-                    model::count_of(count, "schedule"), base::shell_word(taken.from)),
+        base::format("the backup differs in {}, which no repair takes; before it expires, "
+                     "read `varve job schedules {} --json`, and let your program declare "
+                     "those that you want again",
+                     model::count_of(count, "schedule"), base::shell_word(taken.from)),
         std::move(schedules)));
   }
 }
@@ -122,8 +121,8 @@ void state_other_policies(const Snapshot& queue, const Snapshot& backup,
           "job policy`"));
       return;
     }
-    settings.emplace_back(fmt::format("{}: {} is {}, and {} in the backup", change.name,
-                                      change.setting, change.now.text(), change.restored.text()));
+    settings.emplace_back(base::format("{}: {} is {}, and {} in the backup", change.name,
+                                       change.setting, change.now.text(), change.restored.text()));
   }
   if (const std::uint64_t count = settings.size(); count != 0) {
     out.push_back(model::consequence_of(

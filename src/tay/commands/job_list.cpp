@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/commands/job_list.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "tay/admin/write_steps.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
@@ -58,7 +57,7 @@ model::JobNotes listed_notes(MapFields& in) {
   for (const char* const key :
        {"attempts", "lock", "lock_holder", "expires_at", "runs", "forfeited_attempts"}) {
     if (in.has(key)) {
-      out.json += fmt::format(",\"{}\":{}", key, value_json(in.value(key)));
+      out.json += base::format(",\"{}\":{}", key, value_json(in.value(key)));
     }
   }
   return out;
@@ -336,8 +335,8 @@ Result<std::vector<model::ListedSchedule>> list_schedules(io::FileSystem& files,
     one.id = in.text("id");
     one.worker = in.text("task");
     one.rule = is_given(in, "cron")
-                   ? fmt::format("{} ({})", in.text("cron"), in.text("timezone"))
-                   : fmt::format("every {} s", static_cast<double>(in.integer("every_ms")) / 1000);
+                   ? base::format("{} ({})", in.text("cron"), in.text("timezone"))
+                   : base::format("every {} s", static_cast<double>(in.integer("every_ms")) / 1000);
     if (!in.boolean("cancelled")) {
       one.next_at = in.time("next_at");
     }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/payload/event_fault.hpp"
 
-#include <fmt/format.h>
 #include <simdjson.h>
 
 #include <algorithm>
 #include <array>
 
+#include "base/format.hpp"
 #include "base/json/json_parsed.hpp"
 #include "base/words.hpp"
 #include "engine/line_fields.hpp"
@@ -76,7 +76,7 @@ std::string unmet_requirement(const FieldRule& rule, simdjson::dom::element valu
     case FieldRule::integer:
       return in_range               ? ""
              : rule.min == rule.max ? std::to_string(rule.min)
-                                    : fmt::format("an integer from {} to {}", rule.min, rule.max);
+                                    : base::format("an integer from {} to {}", rule.min, rule.max);
     case FieldRule::time:
       return in_range ? "" : "milliseconds since 1970 or a time such as 2026-07-04T12:00:00Z";
     case FieldRule::name:
@@ -106,7 +106,7 @@ std::string field_fault(simdjson::dom::object object, std::string_view parent,
   }
   for (const auto member : object) {
     if (std::ranges::count(keys, member.key) == 0) {
-      return fmt::format("{} is not a field of \"{}\"", model::quoted_key(member.key), path) +
+      return base::format("{} is not a field of \"{}\"", model::quoted_key(member.key), path) +
              model::accepted("keys", keys);
     }
   }
@@ -114,17 +114,17 @@ std::string field_fault(simdjson::dom::object object, std::string_view parent,
     if (!belongs(rule)) {
       continue;
     }
-    const std::string name = fmt::format("{}.{}", path, rule.key);
+    const std::string name = base::format("{}.{}", path, rule.key);
     simdjson::dom::element value;
     if (object[rule.key].get(value) != simdjson::SUCCESS) {
-      return fmt::format("\"{}\" is missing{}", name, rule.nullable ? " (it may be null)" : "") +
+      return base::format("\"{}\" is missing{}", name, rule.nullable ? " (it may be null)" : "") +
              model::accepted("keys", keys);
     }
     if (rule.nullable && value.is_null()) {
       continue;
     }
     if (const std::string wanted = unmet_requirement(rule, value); !wanted.empty()) {
-      return fmt::format("\"{}\" must be {}{}", name, rule.nullable ? "null or " : "", wanted);
+      return base::format("\"{}\" must be {}{}", name, rule.nullable ? "null or " : "", wanted);
     }
     if (rule.kind == FieldRule::object) {
       std::string inner = field_fault(value.get_object().value_unsafe(), rule.key, name);

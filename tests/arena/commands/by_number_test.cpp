@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `get` and scans address a log's records by the numbers that the appends returned.
 #include <algorithm>
+#include <format>
 #include <numeric>
 
 #include "tests/arena/outbox_support.hpp"
@@ -161,7 +162,7 @@ TEST(ArenaByNumber, DamageBeforeARecordNeverYieldsAnother) {
   for (const bool has_counts : {true, false}) {
     for (const std::uint64_t victim : {9U, 30U, 62U}) {  // in the first, a middle, the last segment
       for (const auto& [offset, bytes] : faults) {
-        SCOPED_TRACE(fmt::format("{} {} {}", has_counts, victim, offset));
+        SCOPED_TRACE(std::format("{} {} {}", has_counts, victim, offset));
         io::SimulatedFileSystem files;
         const auto log = open_standalone(files).value();
         ASSERT_TRUE(extend_log(*log, 71));

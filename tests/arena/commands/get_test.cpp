@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Finding one thing in an arena: by its number, its place, its id.
+#include <format>
+
 #include "tests/arena/view_support.hpp"
 
 namespace varve::arena::test {
@@ -70,7 +72,7 @@ TEST(ArenaGet, NumbersOfTheStateKeepAllTheirDigits) {
   io::SimulatedFileSystem files;
   const std::string magic = "HMS-TXN-2" + zeros(1);
   const auto chunk = [](int number, const char* text, int start, int end) {
-    return fmt::format(
+    return std::format(
         R"({{"id":"hms:chunk:1:d:{}","text":"{}","start_byte":{},"end_byte":{},)"
         R"("vector":{{"dim":5000000000,"indices":[1]}},"embedding":null,"terms":{{}},)"
         R"("word_count":1}})",

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The writing verbs over a store on a real file system.
+#include <format>
+
 #include "tests/arena/transactions.hpp"
 #include "tests/arena/writer_support.hpp"
 #include "tests/sim/fixed_environment.hpp"
@@ -213,7 +215,7 @@ TEST_F(ArenaVerbs, ManySegmentsNeedFewDescriptors) {
   for (const char* verb : {"verify", "cat", "cat --reverse", "state", "stats", "info", "explain",
                            "recover", "compact"}) {
     const auto result = varve::test::run_command(
-        {"sh", "-c", fmt::format("ulimit -n 32; exec \"$0\" {} \"$1\"", verb), VARVE_TEST_TOOL,
+        {"sh", "-c", std::format("ulimit -n 32; exec \"$0\" {} \"$1\"", verb), VARVE_TEST_TOOL,
          path("store")});
     EXPECT_EQ(result.exit_code, 0) << verb << ": " << result.err;
   }

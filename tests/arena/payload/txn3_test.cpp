@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // HMS-TXN-3 against its worked example, its JSON twin, and corrupt input.
+#include <format>
+
 #include "arena/payload/txn3.hpp"
 
 #include "arena/payload/payload_line.hpp"
@@ -20,7 +22,7 @@ std::string json_twin(const std::string& payload) {
   std::vector<Mutation> mutations;
   DecodedText text;
   if (const auto fault = decode_txn3(base::as_bytes(payload), {}, mutations, text)) {
-    return fmt::format("{}: {}", fault->offset, fault->what);
+    return std::format("{}: {}", fault->offset, fault->what);
   }
   std::string out;
   encode_transaction(mutations, out);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Positions: reading at one, iterating and waiting from one, dropping before one.
+#include <format>
 #include <thread>
 
 #include "tests/arena/crash_checks.hpp"
@@ -106,7 +107,7 @@ TEST_F(ArenaPositions, AScanFromOneGivesTheSameRowsAsTheWholeLog) {
     return rows.error ? std::vector{rows.error->reason} : rows.lines;
   };
   EXPECT_EQ(rows_from(positions_[2].text()), std::vector(all.begin() + 2, all.end()));
-  EXPECT_EQ(rows_from(fmt::format("vectors_data.bin@{}", k_step_bytes + 21)), std::vector{all[5]});
+  EXPECT_EQ(rows_from(std::format("vectors_data.bin@{}", k_step_bytes + 21)), std::vector{all[5]});
   EXPECT_EQ(rows_from("vectors_data.bin@1").at(0), "position");
   EXPECT_EQ(rows_from("gen-1-2@0").at(0), "stale-position");
   EXPECT_EQ(rows_from("seven").at(0), "from");

@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include <format>
 #include <random>
 
 #include "arena/read/short_frames.hpp"
@@ -87,7 +88,7 @@ struct Log {
 };
 
 std::string whole(const Log& log) {
-  return fmt::format("{} frame(s), log end {} (end marker), next seq {}", log.starts.size(),
+  return std::format("{} frame(s), log end {} (end marker), next seq {}", log.starts.size(),
                      log.bytes.size(), log.starts.size());
 }
 
@@ -118,7 +119,7 @@ TEST(ProveRun, StopsInFrontOfABadFrameWhereverItIs) {
       EXPECT_EQ(log.starts[run.frames], run.end);
       EXPECT_TRUE(
           opened(segment.image(), threads)
-              .starts_with(fmt::format("refused: corrupt-committed at {},", log.starts[bad])))
+              .starts_with(std::format("refused: corrupt-committed at {},", log.starts[bad])))
           << opened(segment.image(), threads);
     }
   }
@@ -181,7 +182,7 @@ TEST(ProveRun, AFullSegment) {
   Log log(6, std::size_t{2} << 20, 500);
   const MemorySegment segment(log.bytes, log.bytes.size());
   EXPECT_EQ(opened(segment.image(), 2),
-            fmt::format("{} frame(s), log end {} (fewer than 16 bytes left), next seq {}",
+            std::format("{} frame(s), log end {} (fewer than 16 bytes left), next seq {}",
                         log.starts.size(), log.bytes.size(), log.starts.size()));
 }
 

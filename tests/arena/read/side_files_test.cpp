@@ -2,6 +2,8 @@
 // Sidecars, keys, committed_end, and files that a store should not contain.
 #include <gmock/gmock.h>
 
+#include <format>
+
 #include "engine/replace/salvage_in_place.hpp"
 #include "tests/arena/compaction_support.hpp"
 #include "varve/salvage.hpp"
@@ -135,7 +137,7 @@ TEST(ArenaCommittedEnd, PastTheLogItShowsALostTail) {
   const std::uint64_t end = store_with(files, k_schema_2, {k_one_atom})->end().offset;
   for (const LogPlace ahead : {LogPlace{0, end + 1}, LogPlace{1, 0}}) {
     put(files, k_in_arena + "committed_end", committed_end_bytes(ahead));
-    EXPECT_EQ(errors_in(files), fmt::format("committed-end-ahead@{}", end));
+    EXPECT_EQ(errors_in(files), std::format("committed-end-ahead@{}", end));
     EXPECT_EQ(state_of(*open_view(files, "/store", {}, k_compacted)).verdict, Verdict::torn);
     EXPECT_EQ(must_open(files, "/store", k_compacted)->opening().written.actions.at(0).what,
               "update");

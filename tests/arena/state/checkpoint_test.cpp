@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // documents.ckpt, starting from the engine's golden store.
+#include <format>
+
 #include "arena/state/checkpoint.hpp"
 
 #include "tests/arena/compaction_support.hpp"
@@ -99,7 +101,7 @@ TEST_F(ArenaCheckpoint, FaultsHaveAnOffsetAndAReason) {
   EXPECT_EQ(findings_with(with_checksum(flipped(golden_, 16, 1))), "bad-checkpoint@16");
   EXPECT_EQ(findings_with(with_checksum(flipped(golden_, 24, 1))), "bad-checkpoint@24");
   EXPECT_EQ(findings_with(with_checksum(golden_ + "x")),
-            fmt::format("bad-checkpoint@{}", golden_.size()));
+            std::format("bad-checkpoint@{}", golden_.size()));
   EXPECT_EQ(findings_with(with_checksum(flipped(golden_, 32, 8))), "checkpoint-unsupported@32");
   EXPECT_EQ(findings_with(patched(golden_, 7, "\x05")), "checkpoint-unsupported@7");
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Checkpoints of versions 2 to 4 and compressed text, composed from the format's description.
+#include <format>
 #include <map>
 
 #include "arena/state/checkpoint.hpp"
@@ -85,7 +86,7 @@ struct CheckpointModel {
         terms["rare"][n] = 1;
       }
       out[5] += little_endian({9U, n, 0U});
-      out[7] += fmt::format("d{:03}", n);
+      out[7] += std::format("d{:03}", n);
       out[9] += hex("01 31 00 02 7b7d 01 00 00 17");
       out[9] += compressed ? varints({3, n, 0}) : hex("02 17").append(k_text);
       if (compressed) {  // the second form copies its first 11 bytes from the dictionary

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What a log contains reaches the state and survives compaction, in either payload form.
+#include <format>
+
 #include "tests/arena/compaction_support.hpp"
 #include "tests/support.hpp"
 
@@ -47,7 +49,7 @@ TEST(ArenaPreservation, UnknownKeysOfEveryEntityReachTheStateAndSurviveCompactio
     const auto journal = store_with(files, schema_of_version(schema), mutations);
     const std::string state = compacted_state(files, *journal);
     for (int key = 0; key <= 12; ++key) {
-      EXPECT_TRUE(state.contains(fmt::format("\"k{0}\":{0}", key))) << key << '\n' << state;
+      EXPECT_TRUE(state.contains(std::format("\"k{0}\":{0}", key))) << key << '\n' << state;
     }
     EXPECT_TRUE(state.contains(R"("indices":[1],"extra":{"k0":0,"vector":{"k1":1}}})")) << state;
     for (const LogFrame& frame : read_log(files, "/store", k_compacted)) {
@@ -78,7 +80,7 @@ TEST(ArenaPreservation, UninterpretedMutationsAreRowsOfTheState) {
 TEST(ArenaPreservation, PendingChunksGetVectorsOnlyFromAMatchingEncoding) {
   // Computed with an independent implementation of the fingerprint.
   const auto encoding = [](const char* version, std::uint64_t fingerprint) {
-    return fmt::format(
+    return std::format(
         R"({{"EncodeDocument":{{"id":"d","version":"{}","fingerprint":{},"vectors":[{}]}}}})",
         version, fingerprint, vector_json(3, 7));
   };
@@ -121,7 +123,7 @@ TEST(ArenaPreservation, DeletedAtomsAndCompositesStayDeleted) {
 
 TEST(ArenaPreservation, TheAuditQueueKeepsItsOrder) {
   const auto body = [](int effect) {
-    return fmt::format(
+    return std::format(
         R"({{"timestampMs":5,"op":"Delete","idHash":[1],"signature":null,"effectId":[{}]}})",
         effect);
   };

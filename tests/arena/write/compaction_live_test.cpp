@@ -7,8 +7,10 @@
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
+#include <format>
 #include <map>
 #include <mutex>
+#include <print>
 #include <thread>
 
 #include "tests/arena/compaction_support.hpp"
@@ -36,7 +38,7 @@ std::chrono::milliseconds running_time() {
 // The n-th transaction of a writer sets one of its vectors to a value that says n. Padding makes
 // the log long beside its state.
 std::string transaction(std::uint64_t writer, std::uint64_t n) {
-  return txn(fmt::format(
+  return txn(std::format(
       R"({{"Vector":{{"id":"w{}-{:02}","vector":{{"dim":4096,"indices":[{},{},{}]}}}}}})", writer,
       n % k_ids, n % 1000, 1000 + n / 1000 % 1000, 2000 + n / 1'000'000));
 }
@@ -75,10 +77,10 @@ std::string missing(const std::vector<std::string>& state,
   for (std::uint64_t writer = 0; writer < k_writers; ++writer) {
     const std::uint64_t count = acknowledged[writer];
     for (std::uint64_t n = count - std::min(count, k_ids); n < count; ++n) {
-      const std::string id = fmt::format("w{}-{:02}", writer, n % k_ids);
+      const std::string id = std::format("w{}-{:02}", writer, n % k_ids);
       const auto at = found.find(id);
       if (at == found.end() || at->second < n) {
-        return fmt::format("{} is not the one of transaction {}", id, n);
+        return std::format("{} is not the one of transaction {}", id, n);
       }
     }
   }
@@ -192,7 +194,7 @@ void write_log(const std::string& path, std::uint64_t transactions) {
       indices += (indices.empty() ? "" : ",") + std::to_string(at);
     }
     ASSERT_TRUE(append(**journal,
-                       txn(fmt::format(
+                       txn(std::format(
                            R"({{"Vector":{{"id":"v{}","vector":{{"dim":4096,"indices":[{}]}}}}}})",
                            n % 20, indices)))
                     .has_value());

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Compaction: the state before is the state after, what was appended meanwhile is carried over,
 // and what is not understood is refused.
+#include <format>
+
 #include "arena/state/snapshot.hpp"
 #include "tests/arena/compaction_support.hpp"
 #include "tests/support.hpp"
@@ -242,7 +244,7 @@ TEST(ArenaCompaction, FramesBehindTheEndOfAnEarlierSegmentAreNotDropped) {
   io::SimulatedFileSystem files;
   put_store(files, k_compacted);
   const auto delete_of = [](const char* id) {
-    return txn(fmt::format(R"({{"Delete":{{"id":"{}"}}}})", id));
+    return txn(std::format(R"({{"Delete":{{"id":"{}"}}}})", id));
   };
   const std::string first = frame(delete_of("a"), 0);
   const std::string rest = frame(delete_of("lost"), 1).substr(k_header_bytes) +
@@ -280,7 +282,7 @@ TEST(ArenaCompaction, AChainOfTripletsAsLongAsTheLog) {
   std::vector<Mutation> mutations;
   for (int i = 0; i < k_links; ++i) {
     // Descending names, so that the last link is what the maps let go of first.
-    const std::string payload = txn(fmt::format(
+    const std::string payload = txn(std::format(
         R"({{"Triplet":{{"id":"t{0}","subject":"s{0}","relation":"next","object":"s{1}"}}}})",
         k_links * 2 - i, k_links * 2 - i - 1));
     ASSERT_FALSE(decode_transaction(base::as_bytes(payload), {}, mutations));

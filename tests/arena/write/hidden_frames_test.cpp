@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Frames past the end of the log, recovery on a full disk, and segments of 1 MiB.
+#include <format>
+
 #include "tests/arena/compaction_support.hpp"
 
 namespace varve::arena::test {
 namespace {
 
 std::string deletion_frame(std::uint32_t seq) {
-  return raw_frame(txn(fmt::format(R"({{"Delete":{{"id":"v{}"}}}})", seq)), seq);
+  return raw_frame(txn(std::format(R"({{"Delete":{{"id":"v{}"}}}})", seq)), seq);
 }
 
 WriteRequest one_thread() {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A process is killed while the system goes on: what it changed last is there for the next one, but
 // not durable yet. The next one must not say of a record that it is durable before that is true.
+#include <format>
+
 #include "tests/arena/compaction_support.hpp"
 #include "tests/arena/crash_checks.hpp"
 
@@ -34,7 +36,7 @@ std::string next_process(io::SimulatedFileSystem& files) {
     return "refused: " + journal.error().text();
   }
   const std::string vector =
-      fmt::format(R"({{"Vector":{{"id":"new","vector":{}}}}})", vector_json(1, 2));
+      std::format(R"({{"Vector":{{"id":"new","vector":{}}}}})", vector_json(1, 2));
   if (const auto done = append(**journal, txn(vector)); !done) {
     return "not appended: " + done.error().text();
   }

@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <csignal>
+#include <format>
 #include <random>
 #include <thread>
 
@@ -19,7 +20,7 @@
 namespace varve::arena::test {
 namespace {
 
-std::string numbered_text(std::uint64_t number) { return fmt::format("record {:09}", number); }
+std::string numbered_text(std::uint64_t number) { return std::format("record {:09}", number); }
 
 // Appends the next `count` records, each with the text of its number.
 Result<void> append_next(Journal& journal, std::uint64_t count,
@@ -207,9 +208,9 @@ TEST_F(ArenaNumbers, ALogOfAnEarlierReleaseTakesThem) {
   const std::string manifest =
       "{\n  \"magic\": \"HMS_ARENA\",\n  \"version\": 4,\n  \"segment_size\": 1073741824\n}";
   for (const std::uint64_t first : {std::uint64_t{0}, std::uint64_t{1'798'304'649'074'924'163}}) {
-    const std::string path = fmt::format("/from{}", first);
-    const std::string generation = first == 0 ? "" : fmt::format("gen-19703-{}", first);
-    const std::string live = first == 0 ? path : fmt::format("{}/{}", path, generation);
+    const std::string path = std::format("/from{}", first);
+    const std::string generation = first == 0 ? "" : std::format("gen-19703-{}", first);
+    const std::string live = first == 0 ? path : std::format("{}/{}", path, generation);
     put(files_, path + "/format.json", manifest);
     put(files_, live + "/format.json", manifest);
     put(files_, live + "/seg_0.bin",

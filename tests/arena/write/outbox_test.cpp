@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A log in constant use: lazy drops, segments without holes, stored counts, durable reads, and a
 // bad sector in an old segment.
+#include <format>
 #include <random>
 
 #include "arena/codec/generation_name.hpp"
@@ -175,7 +176,7 @@ TEST(ArenaOutbox, EveryCrashLeavesOneOfItsSteps) {
       const RecordNumbers now = (*journal)->numbers().value();
       if (std::ranges::count(std::span(steps).subspan(claim.owed()), now) == 0 ||
           !extend_log(**journal, 1)) {
-        return fmt::format("stuck or wrong with records {} to {}", now.first, now.end);
+        return std::format("stuck or wrong with records {} to {}", now.first, now.end);
       }
       std::vector<std::string> expected;
       for (std::uint64_t number = now.first; number <= now.end; ++number) {
@@ -237,7 +238,7 @@ TEST(ArenaOutbox, DamageInADroppedRecordBlocksNothingAndGoesWithTheNextDrop) {
   for (const std::uint64_t first : {6U, 9U}) {
     for (const std::uint64_t damaged : {0U, 5U, 6U}) {
       for (const std::string& bytes : {noise(20), std::string(20, '\0')}) {
-        SCOPED_TRACE(fmt::format("first {}, damaged {}", first, damaged));
+        SCOPED_TRACE(std::format("first {}, damaged {}", first, damaged));
         io::SimulatedFileSystem files;
         const auto open = [&] {
           return Journal::open_or_create(files, "/log", outbox_options(20'000));
@@ -344,7 +345,7 @@ struct BadSectorLog {
 TEST(ArenaBadSector, BlocksNeitherAppendingNorDroppingPastIt) {
   for (const std::uint64_t offset : {0U, 8192U, 15'920U}) {
     for (int variant = 0; variant < (offset == 8192 ? 8 : 4); ++variant) {
-      SCOPED_TRACE(fmt::format("at {}, variant {}", offset, variant));
+      SCOPED_TRACE(std::format("at {}, variant {}", offset, variant));
       BadSectorLog log(offset, (variant & 1) != 0 ? noise(4096) : std::string(4096, '\0'));
       ASSERT_TRUE((variant & 4) == 0 || log.files.erase("/log/.varve-counts"));
       const auto journal =
@@ -356,7 +357,7 @@ TEST(ArenaBadSector, BlocksNeitherAppendingNorDroppingPastIt) {
       for (const std::uint64_t number : log.lost) {
         const auto refused = reader->read_number(number);
         ASSERT_FALSE(refused);
-        EXPECT_TRUE(refused.error().message.ends_with(fmt::format("continues at record {}", next)))
+        EXPECT_TRUE(refused.error().message.ends_with(std::format("continues at record {}", next)))
             << number << refused.error().text();
         EXPECT_EQ(reader->skip_damage(number), next);
       }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Reads of a varve::Log while other threads change it. Also for ThreadSanitizer.
 #include <atomic>
+#include <format>
 #include <future>
 #include <thread>
 
@@ -50,7 +51,7 @@ TEST(PlainLogLive, ReadsWaitForNoSyncAndSeeNothingBeforeIt) {
 
 // "<number> <term> " and filling. The term rises with each truncation.
 std::string live_entry(std::uint64_t number, std::uint64_t term) {
-  return fmt::format("{} {} {}", number, term, noise(number * 53 % 400, number));
+  return std::format("{} {} {}", number, term, noise(number * 53 % 400, number));
 }
 
 // Reads the last record and replays the log, and returns whether both succeeded.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // varve::Log and varve::Consumer.
 #include <atomic>
+#include <format>
 #include <thread>
 
 #include "tests/arena/plain_log_support.hpp"
@@ -324,7 +325,7 @@ TEST(PlainLogCrashes, EveryCrashLeavesAStandaloneLogWithWhatWasAcknowledged) {
     const bool is_in_batch = now.first == owed.first && owed.end < now.end && now.end < next.end;
     if ((now != owed && now != next && !is_in_batch) ||
         !log->append(crash_payload(now.end), now.end)) {
-      return fmt::format("stuck or wrong with records {} to {}", now.first, now.end);
+      return std::format("stuck or wrong with records {} to {}", now.first, now.end);
     }
     NumberedTexts expected;
     for (std::uint64_t number = now.first; number <= now.end; ++number) {
@@ -377,7 +378,7 @@ class FollowerSteps {
     const std::string_view owed = k_terms[claim.owed()];
     const std::string_view next = k_terms[std::min(claim.owed() + 1, k_terms.size() - 1)];
     if (terms != owed && terms != next && !(terms.starts_with(owed) && next.starts_with(terms))) {
-      return fmt::format("the terms are {} instead of {}", terms, owed);
+      return std::format("the terms are {} instead of {}", terms, owed);
     }
     if (!log->append("more", k_first + terms.size())) {
       return "stuck";

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Logs whose segments end early: what trimming and reading cost, and restarts after a power cut.
+#include <format>
 #include <random>
 #include <thread>
 
@@ -60,7 +61,7 @@ TEST(ArenaShortSegments, LostRecordsAreNoPlannedEnd) {
   for (const std::string& left : {first, first + marker()}) {
     put(files, "/log/seg_0.bin", left);
     EXPECT_EQ(verify(files, "/log").words(Severity::error),
-              fmt::format("early-end@{}", first.size()));
+              std::format("early-end@{}", first.size()));
     const auto reader = LogReader::open(files, "/log").value();
     EXPECT_TRUE(reads_back(*reader, 0));
     EXPECT_EQ(reader->read_number(1).error().reason, "early-end");
@@ -194,7 +195,7 @@ void expect_restarts(const std::string& operation, auto change, auto allowed) {
     }
     const RecordNumbers numbers = (*journal)->numbers().value();
     if (!allowed(numbers, claim.owed() != 0) || !extend_log(**journal, 1)) {
-      return fmt::format("stuck or wrong with records {} to {}", numbers.first, numbers.end);
+      return std::format("stuck or wrong with records {} to {}", numbers.first, numbers.end);
     }
     std::vector<std::string> expected;
     for (std::uint64_t number = numbers.first; number <= numbers.end; ++number) {

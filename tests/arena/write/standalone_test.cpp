@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The stored choice of a standalone log, and outboxes that drain on a full disk.
+#include <format>
+
 #include "engine/replace/salvage_in_place.hpp"
 #include "io/disk_reserve.hpp"
 #include "tests/arena/outbox_support.hpp"
@@ -116,7 +118,7 @@ TEST(ArenaFullDisk, NeverStopsAnOutboxFromDraining) {
   for (const JournalOptions& options :
        {small_outbox(false, false), small_outbox(true, false), small_outbox(false, true)}) {
     for (const std::uint64_t free_bytes : {0U, 40'000U, 900'000U}) {
-      SCOPED_TRACE(fmt::format("{} {} {}", options.lazy_drop, options.standalone, free_bytes));
+      SCOPED_TRACE(std::format("{} {} {}", options.lazy_drop, options.standalone, free_bytes));
       io::SimulatedFileSystem files(without_recording());
       files.limit_space(400'000);
       auto journal = Journal::open_or_create(files, "/log", options).value();

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The rows that a lookup must not skip. tests/python/test_lookups.py has its costs.
-#include <fmt/format.h>
 
+#include <format>
 #include <fstream>
 
 #include "jss/commands/table_view.hpp"
@@ -29,17 +29,17 @@ class JssLookup : public ::testing::Test {
     return tid;
   }
   static std::string uri(char account, std::int64_t second) {
-    return fmt::format("at://did:plc:{}/app.bsky.feed.post/{}", account, key(second));
+    return std::format("at://did:plc:{}/app.bsky.feed.post/{}", account, key(second));
   }
   void add(std::string_view kind, char account, std::int64_t second, std::string_view rest) {
-    lines_.push_back(fmt::format(R"({{"kind":"{}","did":"did:plc:{}","witnessed_at":{},{}}})", kind,
+    lines_.push_back(std::format(R"({{"kind":"{}","did":"did:plc:{}","witnessed_at":{},{}}})", kind,
                                  account, k_start_us + second * 1'000'000, rest));
   }
   void post(std::string_view kind, char account, std::int64_t second, std::int64_t key_second,
             std::string_view root = "") {
-    const auto record = fmt::format(R"(,"record":{{"reply":{{"root":{{"uri":"{}"}}}}}})", root);
+    const auto record = std::format(R"(,"record":{{"reply":{{"root":{{"uri":"{}"}}}}}})", root);
     add(kind, account, second,
-        fmt::format(R"("collection":"app.bsky.feed.post","rkey":"{}"{})", key(key_second),
+        std::format(R"("collection":"app.bsky.feed.post","rkey":"{}"{})", key(key_second),
                     kind == "delete" ? "" : record));
   }
   void write(const std::string& path, bool index, const char* block_rows = "1") {
@@ -76,7 +76,7 @@ class JssLookup : public ::testing::Test {
   }
   static ScanRequest of_author(char account) {
     ScanRequest request;
-    request.predicate.terms = {{"did", fmt::format("did:plc:{}", account)}};
+    request.predicate.terms = {{"did", std::format("did:plc:{}", account)}};
     return request;
   }
   static ScanRequest of_record(char account, std::int64_t second) {

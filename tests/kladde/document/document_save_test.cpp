@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // set() by differences: it stores the right value, costs what has changed, and behaves otherwise as
 // if it had replaced everything.
-#include <fmt/format.h>
 #include <gmock/gmock.h>
 
 #include <cmath>
+#include <format>
 #include <random>
 
 #include "kladde/format.hpp"
@@ -215,7 +215,7 @@ void save_random_edits(std::uint64_t seed, int runs) {
     auto reader = must(Document<Colony>::open(counted, k_path, {.read_only = true}));
     counted.take();
     for (int step = 0; step < 25; ++step) {
-      SCOPED_TRACE(fmt::format("seed {}, run {}, step {}", seed, run, step));
+      SCOPED_TRACE(std::format("seed {}, run {}, step {}", seed, run, step));
       Colony changed = model;
       const bool keep = editor.below(4) != 0;
       const auto done = document.transact([&]() -> Result<void> {

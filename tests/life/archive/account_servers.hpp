@@ -6,10 +6,8 @@
 // it also lists some without records, and a tenth of its accounts was deleted long ago.
 #pragma once
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
+#include <format>
 #include <functional>
 #include <map>
 #include <string>
@@ -17,6 +15,7 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "jss/payload/cid.hpp"
 #include "tests/life/archive/network.hpp"
 
@@ -77,7 +76,7 @@ class AccountServers {
     return out;
   }
   static serve::RemoteAnswer refuse(std::string_view error, int status = 400) {
-    return reply(fmt::format(R"({{"error":"{}"}})", error), status);
+    return reply(std::format(R"({{"error":"{}"}})", error), status);
   }
   static std::string parameter(const std::string& target, const std::string& name) {
     const std::size_t start =
@@ -106,7 +105,7 @@ class AccountServers {
                               cbor("displayName") + cbor(value);
     std::string cid;
     jss::append_record_cid(cid, base::as_bytes(block));
-    return fmt::format(
+    return std::format(
         R"({{"uri":"{0}","cid":"{1}","value":{{"text":"{2}","displayName":"{2}"{3}}}}})", uri, cid,
         value, type);
   }
@@ -153,13 +152,13 @@ class AccountServers {
     for (const auto& [uri, versions] : truth_.versions) {
       // It can omit an account that has long been silent.
       if (uri.contains(collection) && (!versions.back().value.empty() || recoveries_ % 2 == 0)) {
-        accounts.insert(fmt::format(R"({{"did":"{}"}})", Repositories::did_of(uri)));
+        accounts.insert(std::format(R"({{"did":"{}"}})", Repositories::did_of(uri)));
       }
     }
     for (std::uint64_t number = Repositories::k_accounts; number < k_listed_accounts; ++number) {
-      accounts.insert(fmt::format(R"({{"did":"{}"}})", Repositories::did_at(number)));
+      accounts.insert(std::format(R"({{"did":"{}"}})", Repositories::did_at(number)));
     }
-    return reply(fmt::format(R"({{"repos":[{}]}})", fmt::join(accounts, ",")));
+    return reply(std::format(R"({{"repos":[{}]}})", base::join(accounts, ",")));
   }
 
   // For getRepoStatus and getLatestCommit.
@@ -169,17 +168,17 @@ class AccountServers {
       life_.note("stale server");
       on_stale_answer(did, rev);
     }
-    return reply(fmt::format(R"({{"did":"{}","active":true,"rev":"{}"}})", did, rev));
+    return reply(std::format(R"({{"did":"{}","active":true,"rev":"{}"}})", did, rev));
   }
 
   serve::RemoteAnswer describe(const std::string& did) const {
     std::vector<std::string> names;
     for (const char* const collection : {k_life_posts, k_life_profiles}) {
       if (!records(did, collection).empty()) {
-        names.push_back(fmt::format(R"("{}")", collection));
+        names.push_back(std::format(R"("{}")", collection));
       }
     }
-    return reply(fmt::format(R"({{"collections":[{}]}})", fmt::join(names, ",")));
+    return reply(std::format(R"({{"collections":[{}]}})", base::join(names, ",")));
   }
 
   serve::RemoteAnswer list_records(const std::string& did, const std::string& target) {
@@ -198,12 +197,12 @@ class AccountServers {
     for (auto next = all.upper_bound(after); next != all.end() && page.size() < k_page_records;
          ++next) {
       page.push_back(next->second);
-      cursor = fmt::format(R"(,"cursor":"{}")", next->first);
+      cursor = std::format(R"(,"cursor":"{}")", next->first);
     }
     if (between_pages) {
       between_pages();
     }
-    return reply(fmt::format(R"({{"records":[{}]{}}})", fmt::join(page, ","), cursor));
+    return reply(std::format(R"({{"records":[{}]{}}})", base::join(page, ","), cursor));
   }
 
   serve::RemoteAnswer refuse_inactive(const std::string& did, const std::string& status,
@@ -215,7 +214,7 @@ class AccountServers {
     }
     if (target.contains("sync.getRepoStatus") &&
         (status != "deleted" || program == Program::rsky)) {
-      return reply(fmt::format(R"({{"did":"{}","active":false,"status":"{}"}})", did, status));
+      return reply(std::format(R"({{"did":"{}","active":false,"status":"{}"}})", did, status));
     }
     if (program == Program::rsky) {
       return refuse("InternalError", 500);
@@ -285,7 +284,7 @@ class AccountServers {
       return list_accounts(parameter(target, "collection"));
     }
     if (target.ends_with("did.json")) {
-      return reply(fmt::format(R"({{"id":"{}{}","service":[{{"id":"#atproto_pds","type":)"
+      return reply(std::format(R"({{"id":"{}{}","service":[{{"id":"#atproto_pds","type":)"
                                R"("AtprotoPersonalDataServer","serviceEndpoint":)"
                                R"("https://pds{}.test"}}]}})",
                                k_web_method, host, host.at(1) % 2));

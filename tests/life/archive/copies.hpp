@@ -7,6 +7,8 @@
 //   has told of a gap since that version came about.
 #pragma once
 
+#include <format>
+
 #include "jss/payload/marker_body.hpp"
 #include "jss/read/scan_events.hpp"
 #include "model/cursor.hpp"
@@ -26,7 +28,7 @@ struct ArchiveRow {
 
   // It is the same in every numbering.
   std::string identity() const {
-    return fmt::format("{} {} {} {}", time_us, subject, value, ended_did);
+    return std::format("{} {} {} {}", time_us, subject, value, ended_did);
   }
 };
 using ArchiveRows = std::map<std::uint64_t, ArchiveRow>;
@@ -51,12 +53,12 @@ inline ArchiveRows read_archive(io::FileSystem& files, const std::string& path,
         row.ended_did = body.is_deleted() ? event.did : "";
         row.stated_us = event.indexed_at != 0 ? event.indexed_at : event.witnessed_at;
       } else {
-        row.subject = fmt::format("at://{}/{}/{}", event.did, event.collection, event.rkey);
+        row.subject = std::format("at://{}/{}/{}", event.did, event.collection, event.rkey);
         const std::size_t at = std::min(payload.find('<'), payload.size());
         row.value = payload.substr(at, payload.find('>') + 1 - at);
       }
       VARVE_RULE(one_meaning, rows.emplace(row.seq, row).second,
-                 fmt::format("two rows have seq {}", row.seq));
+                 std::format("two rows have seq {}", row.seq));
     }
     return true;
   };
@@ -162,7 +164,7 @@ class KeptTable {
         return first;
       };
       const auto what = [&](const char* fault, std::size_t version) {
-        return fmt::format("{} has '{}' for {}, {} '{}' of event {}\n{}", name_, value, subject,
+        return std::format("{} has '{}' for {}, {} '{}' of event {}\n{}", name_, value, subject,
                            fault, versions[version].value, versions[version].event + 1, run.text());
       };
       const auto is_at_least = [&](std::size_t version) {

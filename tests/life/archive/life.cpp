@@ -3,6 +3,7 @@
 #include "tests/life/archive/life.hpp"
 
 #include <algorithm>
+#include <format>
 #include <functional>
 
 #include "base/bytes.hpp"
@@ -93,7 +94,7 @@ void ArchiveLife::finish() {
 std::string ArchiveLife::state() {
   std::string text;
   for (const auto& [seq, row] : now_.rows) {
-    text += fmt::format("{}: {}\n", seq, row.identity());
+    text += std::format("{}: {}\n", seq, row.identity());
   }
   for (const std::string& path : files_below(k_life_archive)) {
     const auto bytes = disk.get(path).value_or(std::vector<std::byte>());

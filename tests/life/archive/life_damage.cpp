@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Damage to the archive, and the backups that must outlast it.
-#include <fmt/ranges.h>
 #include <zstd.h>
 
 #include <algorithm>
 #include <cstring>
+#include <format>
 
 #include "base/bytes.hpp"
 #include "engine/get.hpp"
@@ -271,7 +271,7 @@ void ArchiveLife::back_up() {
   const std::map<std::string, bool> before = last_copies();
   const Printed done = nightly_.back_up(
       !during("damage"), {"--reuse-compacted", ++backups_made_ % 4 == 0 ? "0" : "7d"});
-  tell(fmt::format("-> {}", done.exit_code));
+  tell(std::format("-> {}", done.exit_code));
   note_outcome(done.exit_code <= 1 ? "good backup" : "failed backup");
   for (const std::string& line : lines_of(done.out)) {
     if (const std::size_t at = line.find("feed/seg_"); line.starts_with("  reuse ")) {
@@ -317,7 +317,7 @@ void ArchiveLife::back_up() {
                after.contains(row) || (looks_compacted && excuse("superseded row")) ||
                    (taken_for_compacted_.contains(row) &&
                     meet_known_failure("superseded row of a regained gap")),
-               fmt::format("the last copy of {} is not in {}\n{}", row, backups(), done.text()));
+               std::format("the last copy of {} is not in {}\n{}", row, backups(), done.text()));
     has_spared = has_spared || !looks_compacted;
   }
   if (has_spared) {

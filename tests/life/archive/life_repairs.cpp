@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The operator's restores and repairs, and what each must bring back.
 #include <algorithm>
+#include <format>
 
 #include "base/bytes.hpp"
 #include "engine/fill/fill_rules.hpp"
@@ -43,7 +44,7 @@ void ArchiveLife::end_damage() {
 void ArchiveLife::restore() {
   const Printed done =
       varve({"restore", "/backups", "--latest", "-o", k_life_archive, "--replace"});
-  tell(fmt::format("-> {}", done.exit_code));
+  tell(std::format("-> {}", done.exit_code));
   if (done.exit_code <= 1) {
     note_outcome("restored");
     reread();
@@ -138,7 +139,7 @@ void ArchiveLife::run_the_command() {
                    may_be_unlisted(seq, lost) ||
                    (now_.truth.unlisted_us.contains(lost.row.time_us) &&
                     excuse("lines lost from the list of gaps")),
-               fmt::format("row {} is lost, although the exit code was 0\n{}", seq, done.text()));
+               std::format("row {} is lost, although the exit code was 0\n{}", seq, done.text()));
   }
   if (run.end == RepairRun::End::repaired) {
     check_salvaged(must_fill, done);
@@ -176,7 +177,7 @@ void ArchiveLife::salvage() {
   const bool must_fill = fills && has_whole_copy() && !could_revive();
   salvage.emplace_back("--replace");
   const Printed done = varve(salvage);
-  tell(fmt::format("{}-> {}", fills ? "filling " : "", done.exit_code));
+  tell(std::format("{}-> {}", fills ? "filling " : "", done.exit_code));
   note_outcome(fills ? "salvage with a backup" : "salvage");
   VARVE_RULE(repair_works, done.exit_code <= 2, done.text());
   VARVE_RULE(told_beforehand,
@@ -217,7 +218,7 @@ void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {
   nightly_.note_doubt(done.out);
   for (const auto& [seq, lost] : stranded_) {
     VARVE_RULE(repair_works, now_.rows.contains(seq) || keep_.age,
-               fmt::format("salvage lost the intact row {}\n{}", seq, done.text()));
+               std::format("salvage lost the intact row {}\n{}", seq, done.text()));
   }
   const Json gaps = json_at(varve({"info", k_life_archive, "--json"}).json(), "detail.gaps");
   for (const auto& [seq, lost] : destroyed_) {
@@ -230,7 +231,7 @@ void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {
       VARVE_RULE(loss_is_told,
                  (gaps.as_array() != nullptr && std::ranges::any_of(*gaps.as_array(), covers)) ||
                      may_be_unlisted(seq, lost),
-                 fmt::format("no gap has row {}\n{}", seq, done.text()));
+                 std::format("no gap has row {}\n{}", seq, done.text()));
     }
   }
   std::erase_if(destroyed_, [&](const auto& lost) { return now_.rows.contains(lost.first); });

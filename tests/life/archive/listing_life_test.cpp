@@ -4,8 +4,9 @@
 //
 // - No listed row undoes a newer change that the stream has delivered.
 // - Once a run has settled, the tables equal the true repositories.
-#include <fmt/format.h>
 #include <gtest/gtest.h>
+
+#include <format>
 
 #include "jss/write/record_note.hpp"
 #include "tests/life/archive/copies.hpp"
@@ -69,7 +70,7 @@ class ListingLife final : public ProductLife {
     std::string text;
     const std::map<std::uint64_t, std::string> revs = read_revisions(0);
     for (const auto& [seq, row] : read_archive(disk, k_listed_archive)) {
-      text += fmt::format("{}: {} {}\n", seq, row.identity(), revs.at(seq));
+      text += std::format("{}: {} {}\n", seq, row.identity(), revs.at(seq));
     }
     for (const std::string& path : files_below(k_listed_archive)) {
       text += path + ' ' +
@@ -200,7 +201,7 @@ class ListingLife final : public ProductLife {
       const std::string did = Repositories::did_at(number);
       for (const std::string& uri : truth_.records_of(did)) {
         VARVE_RULE(repair_works, !uri.contains(collection) || found[uri] == truth_.latest(uri),
-                   fmt::format("the table has '{}' for {}, and not '{}' of event {}", found[uri],
+                   std::format("the table has '{}' for {}, and not '{}' of event {}", found[uri],
                                uri, truth_.latest(uri), truth_.versions.at(uri).back().event + 1));
       }
     }
@@ -260,7 +261,7 @@ class ListingLife final : public ProductLife {
       VARVE_RULE(
           told_beforehand,
           version + 1 != versions.rend() && Repositories::tid_at(version->time_us) > streamed_rev,
-          fmt::format("the listed row {} ({}) undoes '{}' of event {}", row.seq, row.identity(),
+          std::format("the listed row {} ({}) undoes '{}' of event {}", row.seq, row.identity(),
                       version->value, version->event + 1));
     }
   }

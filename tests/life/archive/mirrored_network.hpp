@@ -4,6 +4,7 @@
 #pragma once
 
 #include <array>
+#include <format>
 
 #include "tests/life/archive/account_servers.hpp"
 
@@ -110,7 +111,7 @@ class MirroredNetwork final : public LifeNetwork {
     std::erase(time, '"');
     const std::size_t start = members.find(R"("seq":)");
     members.replace(start, members.find(R"(Z",)", start) + 1 - start,
-                    fmt::format(R"("seq":{},"time":"{})", host.log.events.size() + 1, time));
+                    std::format(R"("seq":{},"time":"{})", host.log.events.size() + 1, time));
     host.log.events.push_back({now_us, std::move(members)});
   }
 

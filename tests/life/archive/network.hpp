@@ -2,8 +2,7 @@
 // The true repositories of the archive's life, and the one server that a recorder gets them from.
 #pragma once
 
-#include <fmt/format.h>
-
+#include <format>
 #include <list>
 #include <span>
 
@@ -52,14 +51,14 @@ class Repositories {
       resync(did);
     } else {
       const char* const collection = life_.one_in(4) ? k_life_profiles : k_life_posts;
-      const std::string uri = uri_at(fmt::format("at://{}/{}/", did, collection), life_.below(5));
+      const std::string uri = uri_at(std::format("at://{}/{}/", did, collection), life_.below(5));
       const bool exists = !latest(uri).empty();
       const bool removes = exists && life_.one_in(2);
       commit(uri,
              removes  ? "delete"
              : exists ? "update"
                       : "create",
-             removes ? "" : fmt::format("<{}>", events.size()));
+             removes ? "" : std::format("<{}>", events.size()));
     }
   }
 
@@ -73,9 +72,9 @@ class Repositories {
   // Creates or deletes one post of the account, with a key that change() does not use.
   void set_post(std::uint64_t number, bool exists) {
     tick();
-    const std::string uri = fmt::format("at://{}/{}/own", did_at(number), k_life_posts);
+    const std::string uri = std::format("at://{}/{}/own", did_at(number), k_life_posts);
     if (latest(uri).empty() == exists) {
-      commit(uri, exists ? "create" : "delete", exists ? fmt::format("<{}>", events.size()) : "");
+      commit(uri, exists ? "create" : "delete", exists ? std::format("<{}>", events.size()) : "");
     }
   }
   void take_down(std::uint64_t number) {
@@ -106,11 +105,11 @@ class Repositories {
   }
 
   std::string type_member(const std::string& uri) const {
-    return has_types && uri.contains(k_life_posts) ? fmt::format(R"(,"$type":"{}")", k_life_posts)
+    return has_types && uri.contains(k_life_posts) ? std::format(R"(,"$type":"{}")", k_life_posts)
                                                    : "";
   }
   static std::string did_at(std::uint64_t number) {
-    return fmt::format("did:web:u{}.example.org", number);
+    return std::format("did:web:u{}.example.org", number);
   }
   static std::string tid_at(std::int64_t time_us) {
     std::string text;
@@ -154,7 +153,7 @@ class Repositories {
   // Three of five record keys are TIDs: at their first use punctual, late or early for the index.
   std::string uri_at(const std::string& folder, std::uint64_t slot) {
     constexpr std::int64_t k_ahead_us[] = {0, -10'000'000, -10'000'001, 2'000'000, 2'000'001};
-    const std::string plain = fmt::format("{}k{}", folder, slot);
+    const std::string plain = std::format("{}k{}", folder, slot);
     const std::string tid = revision(k_ahead_us[events.size() % std::size(k_ahead_us)]);
     return slot < 2 || !has_tids_and_replies
                ? plain
@@ -175,7 +174,7 @@ class Repositories {
     base::append_rfc3339(time, now_us_);
     std::erase(time, '"');
     return {now_us_,
-            fmt::format(R"({}","did":"{}","seq":{},"time":"{}",{})", type, did, seq, time, rest)};
+            std::format(R"({}","did":"{}","seq":{},"time":"{}",{})", type, did, seq, time, rest)};
   }
   void send(const char* type, const std::string& did, const std::string& rest) {
     events.push_back(event_of(type, did, events.size() + 1, rest));
@@ -188,12 +187,12 @@ class Repositories {
                              const std::string& value, const std::string& rev) const {
     std::string record;
     if (!value.empty()) {
-      const std::string reply = fmt::format(R"(,"reply":{{"root":{{"uri":"at://root/{}"}}}})",
+      const std::string reply = std::format(R"(,"reply":{{"root":{{"uri":"at://root/{}"}}}})",
                                             value[value.size() - 2] % 2);
-      record = fmt::format(R"(,"record":{{"text":"{0}","displayName":"{0}"{1}{2}}})", value,
+      record = std::format(R"(,"record":{{"text":"{0}","displayName":"{0}"{1}{2}}})", value,
                            has_tids_and_replies ? reply : "", type_member(uri));
     }
-    return fmt::format(R"("operation":"{}","collection":"{}","rkey":"{}","rev":"{}"{})", operation,
+    return std::format(R"("operation":"{}","collection":"{}","rkey":"{}","rev":"{}"{})", operation,
                        uri.contains(k_life_posts) ? k_life_posts : k_life_profiles,
                        uri.substr(uri.rfind('/') + 1), rev, record);
   }
@@ -213,14 +212,14 @@ class Repositories {
       end_records(did);
     }
     send("account", did,
-         fmt::format(R"("account":{{"time":"{}",{}}})", events.size(),
+         std::format(R"("account":{{"time":"{}",{}}})", events.size(),
                      status == "active" ? R"("active":true)"
                                         : R"("active":false,"status":")" + status + '"'));
   }
   // The server had missed some deletions.
   void resync(const std::string& did) {
     const auto ended = end_records(did);
-    send("sync", did, fmt::format(R"("sync":{{"rev":"{}"}})", revision()));
+    send("sync", did, std::format(R"("sync":{{"rev":"{}"}})", revision()));
     for (const auto& [uri, value] : ended) {
       if (!life_.one_in(4)) {
         commit(uri, "create", value);
@@ -376,9 +375,9 @@ class LifeNetwork : public serve::RecordWorld {
     }
     const std::size_t index = place - bootstrap_.size() + first_witnessed_;
     Repositories::Event event = events_[index];
-    const std::string seq = fmt::format(R"("seq":{})", index + 1);
+    const std::string seq = std::format(R"("seq":{})", index + 1);
     event.members.replace(event.members.find(seq), seq.size(),
-                          fmt::format(R"("seq":{})", place + 1));
+                          std::format(R"("seq":{})", place + 1));
     return event;
   }
 

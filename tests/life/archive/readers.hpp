@@ -2,6 +2,9 @@
 // The readers of the archive's life: a database, `follow --table` and a dataset.
 #pragma once
 
+#include <format>
+
+#include "base/format.hpp"
 #include "database/drivers/database.hpp"
 #include "exports/dataset/part.hpp"
 #include "tests/life/archive/copies.hpp"
@@ -207,7 +210,7 @@ class LifeDatabase {
   TableValues values(const Table& table) {
     TableValues found;
     for (const std::string& row :
-         run(fmt::format("select {} from {}", table.subject_and_value, table.name))) {
+         run(std::format("select {} from {}", table.subject_and_value, table.name))) {
       found[row.substr(0, row.find(' '))] = row.substr(row.find(' ') + 1);
     }
     return found;
@@ -226,7 +229,7 @@ class LifeDatabase {
     words.insert(words.end(), target_.begin(), target_.end());
     words.insert(words.end(), more.begin(), more.end());
     Printed done = life_.varve(words);
-    life_.tell(fmt::format("{} -> {}", fmt::join(more, " "), done.exit_code));
+    life_.tell(std::format("{} -> {}", base::join(more, " "), done.exit_code));
     VARVE_RULE(model,
                done.exit_code == 0 || done.exit_code == 66 || done.exit_code == 2 ||
                    life_.during("damage"),
@@ -264,7 +267,7 @@ class RestartingReader {
  protected:
   void judge(const TableValues& values, std::uint64_t last, bool has_finished,
              const Printed& done) {
-    life_.tell(fmt::format("-> {}", done.exit_code));
+    life_.tell(std::format("-> {}", done.exit_code));
     if (seq_ == 0) {
       kept_.start(now_.rows);
     }
@@ -389,7 +392,7 @@ class LifeDataset : RestartingReader {
     }
     TableValues found;
     for (const std::uint64_t seq : seqs) {
-      VARVE_RULE(one_meaning, rows_.contains(seq), fmt::format("the dataset invents seq {}", seq));
+      VARVE_RULE(one_meaning, rows_.contains(seq), std::format("the dataset invents seq {}", seq));
       found[rows_[seq].subject] = rows_[seq].value;
     }
     return found;

@@ -3,7 +3,7 @@
 // compares the tables with the true repositories.
 #pragma once
 
-#include <fmt/format.h>
+#include <format>
 
 #include "database/drivers/database.hpp"
 #include "database/export_database.hpp"
@@ -80,10 +80,10 @@ class FeedApplication {
     constexpr std::uint64_t k_max_valid_event = 6000;
     std::string texts = R"("")";
     for (std::uint64_t number = 0; number < k_max_valid_event; ++number) {
-      texts += number % 3 == remainder ? "" : fmt::format(R"(,"<{}>")", number);
+      texts += number % 3 == remainder ? "" : std::format(R"(,"<{}>")", number);
     }
     const std::string path = scratch_ / "post.json";
-    write_file(path, fmt::format(R"({{"id": "{}", "defs": {{"main": {{"type": "record", "record":
+    write_file(path, std::format(R"({{"id": "{}", "defs": {{"main": {{"type": "record", "record":
         {{"type": "object", "properties": {{"text": {{"type": "string", "enum": [{}]}}}}}}}}}}}})",
                                  k_life_posts, texts));
     return path;
@@ -121,7 +121,7 @@ class FeedApplication {
   void back_up() {
     for (const std::string& table : tables()) {
       run("drop table if exists saved_" + table);
-      run(fmt::format("create table saved_{0} as select * from {0}", table));
+      run(std::format("create table saved_{0} as select * from {0}", table));
     }
     saved_ = state_;
   }
@@ -131,7 +131,7 @@ class FeedApplication {
     }
     for (const std::string& table : tables()) {
       run("delete from " + table);
-      run(fmt::format("insert into {0} select * from saved_{0}", table));
+      run(std::format("insert into {0} select * from saved_{0}", table));
     }
     state_ = *saved_;
     life_.note_outcome("restored database");
@@ -225,7 +225,7 @@ class FeedApplication {
       VARVE_RULE(told_beforehand,
                  is_resent || (is_replayed && life_.meet_known_failure("replayed loss")) ||
                      (is_fetched_again && life_.meet_known_failure("repeated fetch")),
-                 fmt::format("the application has deleted {}, but '{}' is back", subject, value));
+                 std::format("the application has deleted {}, but '{}' is back", subject, value));
     } else if (deleted != state_.deleted.end() && value.empty() &&
                has_value_from(versions, first, deleted->second)) {
       life_.note("row stays deleted");
@@ -235,7 +235,7 @@ class FeedApplication {
                has_value_from(versions, first, value) ||
                    (outdated_fetches_.contains({subject, value}) &&
                     life_.meet_known_failure("fetch beside an unnoticed loss")),
-               fmt::format("the tables have '{}' for {}, and not '{}' of event {}", value, subject,
+               std::format("the tables have '{}' for {}, and not '{}' of event {}", value, subject,
                            versions[first].value, versions[first].event + 1));
   }
 

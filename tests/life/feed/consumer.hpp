@@ -3,9 +3,8 @@
 // names, and keeps a copy of the views. All its state is in the database, and is restored with it.
 #pragma once
 
-#include <fmt/format.h>
-
 #include <algorithm>
+#include <format>
 #include <functional>
 #include <set>
 #include <string>
@@ -65,7 +64,7 @@ class ChangeConsumer {
     const auto copied = query("select uri, did, value from copied order by 1");
     const auto [ours, theirs] = std::ranges::mismatch(copied, shown);
     VARVE_RULE(one_meaning, copied == shown,
-               fmt::format("the copy has {}, and the views have {}",
+               std::format("the copy has {}, and the views have {}",
                            ours == copied.end() ? "no more" : (*ours)[0] + ' ' + (*ours)[2],
                            theirs == shown.end() ? "no more" : (*theirs)[0] + ' ' + (*theirs)[2]));
   }
@@ -79,7 +78,7 @@ class ChangeConsumer {
   }
 
   std::string rows_of(const std::string& table) const {
-    return fmt::format("select uri, did, cid{} from active_{}",
+    return std::format("select uri, did, cid{} from active_{}",
                        has_records ? " || coalesce(cast(record as text), '')" : "", table);
   }
 
@@ -88,7 +87,7 @@ class ChangeConsumer {
     VARVE_RULE(one_meaning, query("select 1 from handled where id >= " + id).empty(),
                "the id " + id + " does not increase");
     const bool is_live_record = is_live && (action == "create" || action == "update");
-    query(fmt::format("insert into handled values ({}, $1, {:d})", id, is_live_record), {uri});
+    query(std::format("insert into handled values ({}, $1, {:d})", id, is_live_record), {uri});
     life_.note((is_live ? "live " : "other ") + action);
     if (is_live_record) {
       judge_live(uri);
@@ -123,7 +122,7 @@ class ChangeConsumer {
             (live.size() <= written + unmarked && life_.excuse("resync without its start")) ||
             (live.size() <= written + unmarked + replayed &&
              life_.meet_known_failure("replayed loss")),
-        fmt::format("{} has had {} live changes, but only {} writes since the start", uri,
+        std::format("{} has had {} live changes, but only {} writes since the start", uri,
                     live.size(), written));
   }
 

@@ -14,11 +14,11 @@
 //
 // A rebuilt server has a bootstrap, and no event of the time before. The command then gains
 // --switch-source. Without a history, that time must stay an open gap.
-#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <array>
 #include <cerrno>
+#include <format>
 #include <set>
 #include <utility>
 
@@ -140,7 +140,7 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
   std::string state() override {
     std::string text = app_.text();
     for (const auto& [seq, row] : read_archive(disk, k_feed_archive)) {
-      text += fmt::format("{}: {}\n", seq, row.identity());
+      text += std::format("{}: {}\n", seq, row.identity());
     }
     for (const std::string& path : files_below("/data")) {
       const auto bytes = disk.get(path).value_or(std::vector<std::byte>());
@@ -185,7 +185,7 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
     const auto is_settled = [&](std::uint64_t naps) {
       VARVE_RULE(
           repair_works, naps < k_max_naps,
-          fmt::format("it does not settle; {} gap(s) are open", counters_->open_gaps.load()));
+          std::format("it does not settle; {} gap(s) are open", counters_->open_gaps.load()));
       // Only the stream has statuses, and a new archive begins at its live end.
       if (counters_->record.caught_up != 0 && !std::exchange(has_statuses, true)) {
         truth_.activate_all();
@@ -342,7 +342,7 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
     if (options_.record.history) {
       notes.push_back("record-accounts.json");
     }
-    return fmt::format("{}/varve-{}", k_feed_archive, one_of(notes));
+    return std::format("{}/varve-{}", k_feed_archive, one_of(notes));
   }
   void flip_bit_in_note() {
     const std::string path = choose_note();
@@ -496,7 +496,7 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
       const std::size_t first = version_before(versions, rows.rbegin()->second.time_us);
       VARVE_RULE(repair_works,
                  has_value_from(versions, first, value) || (value.empty() && may_be_absent()),
-                 fmt::format("the archive has '{}' for {}, and not '{}'", value, subject,
+                 std::format("the archive has '{}' for {}, and not '{}'", value, subject,
                              versions[first].value));
     }
     note(has_expired_rows || may_lack_start ? "true rest of an archive" : "true archive");

@@ -2,6 +2,8 @@
 // The backups and restores in a log's life, with a model of each copy.
 #pragma once
 
+#include <format>
+
 #include "tests/life/log/writer.hpp"
 
 namespace varve::test {
@@ -17,7 +19,7 @@ class LogKeeper {
     }
     const auto before = stored_backups();
     const Printed printed = now_.nightly.back_up(!now_.may_fail());
-    life_.tell(fmt::format("exit code {}", printed.exit_code));
+    life_.tell(std::format("exit code {}", printed.exit_code));
     VARVE_RULE(model, printed.exit_code == 0 || now_.may_fail(), printed.text());
 
     for (const std::string& path : now_.nightly.all()) {
@@ -33,7 +35,7 @@ class LogKeeper {
       VARVE_RULE(copy_is_honest,
                  !log_.is_due(number) || std::ranges::none_of(before, has_it) ||
                      std::ranges::any_of(after, has_it),
-                 fmt::format("the last copy of record {} was pruned\n{}", number, printed.text()));
+                 std::format("the last copy of record {} was pruned\n{}", number, printed.text()));
     }
     if (after.size() <= before.size()) {
       life_.note("pruning");

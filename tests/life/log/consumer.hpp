@@ -2,6 +2,8 @@
 // The consumer in a log's life, and the model of what it has taken.
 #pragma once
 
+#include <format>
+
 #include "tests/life/log/now.hpp"
 #include "varve/arena_consumer.hpp"
 
@@ -34,7 +36,7 @@ class LogConsumer {
     if (!batch) {
       return help_consumer(batch.error());
     }
-    life_.tell(fmt::format("{} from {}", batch->size(), handle->place()));
+    life_.tell(std::format("{} from {}", batch->size(), handle->place()));
     VARVE_RULE(told_beforehand, !is_overtaken, "the consumer is not told of a drop past its place");
     may_lose_place = may_lose_place && log_.damages != 0;
     require_taken_before(batch->empty() && log_.healthy() ? log_.end : handle->place(), "passed");
@@ -42,7 +44,7 @@ class LogConsumer {
       const std::string payload(base::as_text(record.payload));
       LogInspection(life_, log_, k_log).check_meaning("the consumer", record.number, payload);
       VARVE_RULE(told_beforehand, taken_.insert(payload).second || may_repeat_.contains(payload),
-                 fmt::format("the consumer gets record {} again", record.number));
+                 std::format("the consumer gets record {} again", record.number));
       log_.durable_end = std::max(log_.durable_end, record.number + 1);
     }
     if (!now_.draining(handle->commit())) {
@@ -65,7 +67,7 @@ class LogConsumer {
 
   void require_taken_before(std::uint64_t end, const char* what) const {
     VARVE_RULE(told_beforehand, first_untaken() >= end || !exists,
-               fmt::format("record {} is {}, although the consumer has not taken it",
+               std::format("record {} is {}, although the consumer has not taken it",
                            first_untaken(), what));
   }
 
@@ -122,7 +124,7 @@ class LogConsumer {
     VARVE_RULE(model,
                first.size() == limit || handle->place() + first.size() == log_.end ||
                    !log_.healthy() || now_.is_failing(),
-               fmt::format("a batch has only {} of {} records", first.size(), limit));
+               std::format("a batch has only {} of {} records", first.size(), limit));
     VARVE_ASSIGN(const auto again, handle->read_batch(limit));
     VARVE_RULE(one_meaning, payloads_in(again) == payloads, "a retry gets another batch");
     return again;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Consumers of a bare log come and go, while its writer appends, truncates, drops and crashes. The
 // model knows each consumer's next batch exactly. life_test.cpp adds damage and repairs.
+#include <format>
+
 #include "tests/life/life_plan.hpp"
 #include "tests/life/log/mishaps.hpp"
 
@@ -101,7 +103,7 @@ class ConsumersLife final : public ProductLife {
       owed.push_back(log_.records.at(number++));
     }
     VARVE_RULE(model, *batch == owed,
-               fmt::format("{} records instead of the next {}", batch->size(), owed.size()));
+               std::format("{} records instead of the next {}", batch->size(), owed.size()));
     if (owed.empty()) {
       return;
     }
@@ -171,7 +173,7 @@ class ConsumersLife final : public ProductLife {
     VARVE_RULE(model,
                consumed.obstacle ? may_be_refused && consumed.dropped == 0
                                  : log_.first + consumed.dropped == taken_end,
-               fmt::format("{} records dropped from {}, although all consumers are at {}",
+               std::format("{} records dropped from {}, although all consumers are at {}",
                            consumed.dropped, log_.first, taken_end));
     log_.first += consumed.dropped;
     log_.generation =

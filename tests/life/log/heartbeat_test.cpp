@@ -3,7 +3,8 @@
 // one length. After a restore, two histories therefore agree in every second record and in every
 // offset, so that whatever recognises a history by one equal record or by a size is misled.
 // Consumers come and go meanwhile, and must stay registered through restores and repairs.
-#include <fmt/ranges.h>
+
+#include <format>
 
 #include "base/text_coding.hpp"
 #include "tests/life/life_plan.hpp"
@@ -42,7 +43,7 @@ class HeartbeatLife final : public ProductLife {
     nightly_.check_names();
   }
 
-  std::string state() override { return fmt::format("{}\n{}", records_, read(k_log)); }
+  std::string state() override { return std::format("{}\n{}", records_, read(k_log)); }
 
  private:
   using Records = std::map<std::uint64_t, std::string>;
@@ -74,7 +75,7 @@ class HeartbeatLife final : public ProductLife {
   void append() {
     std::vector<std::string> texts;
     for (std::uint64_t orders = 1 + below(4); orders != 0; --orders) {
-      texts.push_back(fmt::format("order {:05}", ++orders_));
+      texts.push_back(std::format("order {:05}", ++orders_));
       texts.emplace_back(k_marker);
     }
     std::vector<base::ByteSpan> payloads;
@@ -83,7 +84,7 @@ class HeartbeatLife final : public ProductLife {
     }
     std::uint64_t number =
         must(open_writer()->append_numbered(payloads, arena::Durability::synced));
-    tell(fmt::format("{} from {}", texts.size(), number));
+    tell(std::format("{} from {}", texts.size(), number));
     for (std::string& text : texts) {
       records_[number++] = std::move(text);
     }
@@ -142,7 +143,7 @@ class HeartbeatLife final : public ProductLife {
         consumers_.insert(name);
       } else {
         VARVE_RULE(told_beforehand, !consumers_.contains(name),
-                   fmt::format("the consumer {} is gone\n{}", name, done.text()));
+                   std::format("the consumer {} is gone\n{}", name, done.text()));
       }
     }
     return info;
@@ -190,7 +191,7 @@ class HeartbeatLife final : public ProductLife {
       return one.second == k_marker || own.contains(one.second) || dropped_.contains(one.second);
     });
     VARVE_RULE(one_meaning, foreign.empty() || run.takes_unproven() || run.is_by("restore"),
-               fmt::format("{} of another history have returned\n{}", foreign, run.printed.text()));
+               std::format("{} of another history have returned\n{}", foreign, run.printed.text()));
     if (!run.claims_no_harm()) {
       nightly_.note_loss();
       forget_cursor();
@@ -211,7 +212,7 @@ class HeartbeatLife final : public ProductLife {
       for (const auto& [number, order] : foreign) {
         if (number < place && taken_[name].insert(order).second) {
           VARVE_RULE(told_beforehand, meet_known_failure("consumer past an unproven fill"),
-                     fmt::format("{} skips {}\n{}", name, order, done.text()));
+                     std::format("{} skips {}\n{}", name, order, done.text()));
         }
       }
     }
@@ -292,7 +293,7 @@ class HeartbeatLife final : public ProductLife {
       const auto [number, payload] = *records_.begin();
       for (const std::string& name : consumers_) {
         VARVE_RULE(told_beforehand, payload == k_marker || taken_[name].contains(payload),
-                   fmt::format("{} is dropped, although {} has not taken it", payload, name));
+                   std::format("{} is dropped, although {} has not taken it", payload, name));
       }
       dropped_.insert(payload);
       records_.erase(number);

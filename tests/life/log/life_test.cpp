@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A bare log lives through damage, crashes, a full disk, backups and repairs. Its writer, readers
 // and consumer use it meanwhile, mishaps.hpp harms it, and model.hpp checks it after each step.
-#include <fmt/ranges.h>
 
+#include <format>
+
+#include "base/format.hpp"
 #include "tests/life/life_plan.hpp"
 #include "tests/life/log/coincidences.hpp"
 
@@ -50,12 +52,12 @@ class LogLife final : public ProductLife {
 
   std::string state() override {
     std::string text =
-        fmt::format("records {} to {}, durable to {}, noted to {}, hurt: {}\n", log_.first,
-                    log_.end, log_.durable_end, log_.noted_end, fmt::join(log_.hurt, " "));
+        std::format("records {} to {}, durable to {}, noted to {}, hurt: {}\n", log_.first,
+                    log_.end, log_.durable_end, log_.noted_end, base::join(log_.hurt, " "));
     for (const std::string& file : files_below(k_log)) {
-      text += fmt::format("{} ({}) ", file, must(disk.identity_of(file)).size_bytes);
+      text += std::format("{} ({}) ", file, must(disk.identity_of(file)).size_bytes);
       if (arena::segment_number(io::split_path(file).name)) {
-        text += fmt::format("[seqs {}] ", fmt::join(seqs_in(readable_bytes(disk, file)), " "));
+        text += std::format("[seqs {}] ", base::join(seqs_in(readable_bytes(disk, file)), " "));
       }
     }
     return text;

@@ -3,6 +3,8 @@
 // which a consumer could lose its place.
 #pragma once
 
+#include <format>
+
 #include "arena/codec/manifest.hpp"
 #include "arena/log/consumer_file.hpp"
 #include "tests/life/log/writer.hpp"
@@ -208,7 +210,7 @@ class LogMishaps {
     place.crc_before = 1;
     ++place.saves;
     must(arena::write_place(*file, place));
-    life_.tell(fmt::format("foreign place {}", place.number));
+    life_.tell(std::format("foreign place {}", place.number));
     life_.note_outcome("foreign place");
     consumer_.doubt_place();
     if (life_.one_in(2)) {

@@ -2,7 +2,7 @@
 // What a bare log should contain, and the rules that its readers and `verify` must keep.
 #pragma once
 
-#include <fmt/format.h>
+#include <format>
 
 #include "arena/codec/generation_name.hpp"
 #include "arena/codec/manifest.hpp"
@@ -146,7 +146,7 @@ class LogInspection {
       life_.end_at_known_failure("seq that bridges a cut");
     }
     VARVE_RULE(one_meaning, is_right,
-               fmt::format("{} of {} gives the number {} to {}", reader, path_, number,
+               std::format("{} of {} gives the number {} to {}", reader, path_, number,
                            payload.substr(0, 8)));
   }
 
@@ -169,11 +169,11 @@ class LogInspection {
   template <class T>
   bool works(const Result<T>& result, const char* what) const {
     VARVE_RULE(model, result || !model_.healthy(),
-               fmt::format("{} of {} failed: {}", what, path_, result.error().text()));
+               std::format("{} of {} failed: {}", what, path_, result.error().text()));
     return result.has_value();
   }
   std::string silence(const char* reader) const {
-    return fmt::format("{} of {} does not tell the loss of record {}", reader, path_, lost_[0]);
+    return std::format("{} of {} does not tell the loss of record {}", reader, path_, lost_[0]);
   }
 
   void read_by_number() const {
@@ -186,7 +186,7 @@ class LogInspection {
     VARVE_RULE(model,
                number == model_.first || (model_.damages != 0 && number < model_.first &&
                                           life_.excuse("dropped records return")),
-               fmt::format("{} starts at record {}", path_, number));
+               std::format("{} starts at record {}", path_, number));
     bool told = false;
     for (;;) {
       const auto batch = (*reader)->read_batch(number, 1 + life_.below(16));
@@ -208,19 +208,19 @@ class LogInspection {
       life_.note("damage skipped");
       for (; number < *next; ++number) {
         VARVE_RULE(loss_is_told, model_.hurt.contains(number),
-                   fmt::format("skip_damage passes the intact record {}", number));
+                   std::format("skip_damage passes the intact record {}", number));
       }
     }
     VARVE_RULE(loss_is_told, told || lost_.empty(), silence("LogReader"));
     VARVE_RULE(loss_is_told, lost_.empty() || number > lost_.back(),
-               fmt::format("LogReader ends at record {} as if no more were lost", number));
+               std::format("LogReader ends at record {} as if no more were lost", number));
     VARVE_RULE(model, number == model_.end || !model_.healthy(),
-               fmt::format("LogReader ends at record {}", number));
+               std::format("LogReader ends at record {}", number));
     // The segments that an idle reader has open stay on the disk when they are dropped.
     constexpr std::size_t k_max_open_files = 4;
     const std::size_t open = life_.disk.open_file_count() - open_before;
     VARVE_RULE(model, open <= k_max_open_files || !model_.healthy(),
-               fmt::format("LogReader keeps {} files open", open));
+               std::format("LogReader keeps {} files open", open));
   }
 
   void scan(StoreView& view) const {
@@ -255,7 +255,7 @@ class LogInspection {
       VARVE_RULE(loss_is_told, lost_.empty() || findings.errors() + findings.warnings() != 0,
                  silence("cat"));
       VARVE_RULE(model, rows == model_.end - model_.first || !model_.healthy(),
-                 fmt::format("cat prints {} rows", rows));
+                 std::format("cat prints {} rows", rows));
     }
   }
 
@@ -268,7 +268,7 @@ class LogInspection {
     for (const std::uint64_t number :
          {model_.first, lost_.empty() ? middle : lost_[0], middle + 1, model_.end - 1}) {
       FindingList findings;
-      const auto got = view.get(fmt::format("@number:{}", number), {}, findings);
+      const auto got = view.get(std::format("@number:{}", number), {}, findings);
       if (number < model_.end && works(got, "get")) {
         check_meaning("get", number, got->raw.value());
       }
@@ -288,7 +288,7 @@ class LogInspection {
     }
     const auto summary = [&] {
       std::string text =
-          fmt::format("verify of {}: {}, {} lost, {} unknown", path_, to_text(report->verdict),
+          std::format("verify of {}: {}, {} lost, {} unknown", path_, to_text(report->verdict),
                       report->lost_records, report->unknown_records);
       for (const Finding& finding : findings.findings()) {
         text += finding.severity == Severity::note ? "" : "; " + to_error(finding).text();

@@ -2,6 +2,8 @@
 // What all parts of a log's life share: its options, its model and a look at its files.
 #pragma once
 
+#include <format>
+
 #include "tests/life/life_backups.hpp"
 #include "tests/life/log/model.hpp"
 
@@ -21,7 +23,7 @@ struct LogNow {
     options.without_holes = options.standalone || !life.one_in(6);
     life.set_situation("standalone", options.standalone);
     life.tell(options.standalone ? "standalone," : "");
-    life.tell(fmt::format("segments of {}, keep_valid_prefix {}, lazy_drop {}, without_holes {}",
+    life.tell(std::format("segments of {}, keep_valid_prefix {}, lazy_drop {}, without_holes {}",
                           *options.segment_bytes, options.keep_valid_prefix, options.lazy_drop,
                           options.without_holes));
   }

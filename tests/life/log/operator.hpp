@@ -2,8 +2,9 @@
 // The operator who repairs a log, with `repair` or with the commands that `verify` advises.
 #pragma once
 
-#include <fmt/ranges.h>
+#include <format>
 
+#include "base/format.hpp"
 #include "tests/life/life_repair.hpp"
 #include "tests/life/log/backups.hpp"
 
@@ -123,13 +124,13 @@ class LogOperator {
         continue;
       }
       VARVE_RULE(told_beforehand, old.hurt.contains(number) || run.discards_newer(),
-                 fmt::format("the intact record {} is gone\n{}", number, run.printed.text()));
+                 std::format("the intact record {} is gone\n{}", number, run.printed.text()));
       VARVE_RULE(loss_is_told,
                  !run.claims_no_harm() ||
                      (std::ranges::count(lost, number) == 0 && life_.excuse("cut end of a log")),
-                 fmt::format("record {} is lost\n{}", number, run.printed.text()));
+                 std::format("record {} is lost\n{}", number, run.printed.text()));
       VARVE_RULE(repair_works, !is_covered,
-                 fmt::format("a backup has record {}\n{}", number, run.printed.text()));
+                 std::format("a backup has record {}\n{}", number, run.printed.text()));
     }
   }
 
@@ -212,7 +213,7 @@ class LogOperator {
   }
 
   void recover(const Printed::Command& command, const Printed& verified) {
-    life_.tell(fmt::format("{}", fmt::join(command, " ")));
+    life_.tell(base::join(command, " "));
     Printed::Command rehearsal = command;
     rehearsal.push_back("--dry-run");
     const Printed announced = consumer_.after_rewind(rehearsal);
@@ -253,7 +254,7 @@ class LogOperator {
       return start_anew();
     }
     VARVE_RULE(repair_works, command, "no advice\n" + announced.text());
-    life_.tell(fmt::format("{}", fmt::join(*command, " ")));
+    life_.tell(base::join(*command, " "));
     // The dry run without this option has not judged the consumer's place among those frames.
     if (consumer_.is_used && std::ranges::count(*command, "--keep-frames-behind-end") != 0) {
       Printed::Command dry_run = *command;
@@ -284,7 +285,7 @@ class LogOperator {
     for (const auto& [number, payload] : old.records) {
       VARVE_RULE(repair_works,
                  !old.is_due(number) || old.hurt.contains(number) || kept.contains(payload),
-                 fmt::format("the intact record {} is gone\n{}", number, done.text()));
+                 std::format("the intact record {} is gone\n{}", number, done.text()));
     }
     std::vector<std::uint64_t> lost = old.visible_losses();
     if (std::erase_if(lost, [&](std::uint64_t number) {

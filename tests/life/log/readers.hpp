@@ -2,6 +2,8 @@
 // The readers in a log's life that keep their place themselves: one that stays open, and `follow`.
 #pragma once
 
+#include <format>
+
 #include "base/text_coding.hpp"
 #include "tests/life/log/now.hpp"
 
@@ -32,9 +34,9 @@ class LogReaders {
       }
       const std::vector<std::uint64_t> lost = log_.visible_losses();
       VARVE_RULE(loss_is_told, !batch->empty() || std::ranges::count(lost, next_) == 0,
-                 fmt::format("an open reader waits for the lost record {}", next_));
+                 std::format("an open reader waits for the lost record {}", next_));
       VARVE_RULE(model, !batch->empty() || next_ == log_.end || !log_.healthy(),
-                 fmt::format("an open reader waits for record {}", next_));
+                 std::format("an open reader waits for record {}", next_));
       for (const arena::NumberedRecord& record : *batch) {
         LogInspection(life_, log_, k_log)
             .check_meaning("an open reader", next_++, base::as_text(record.payload));

@@ -2,6 +2,8 @@
 // The writer in a log's life. It changes the model as it changes the log.
 #pragma once
 
+#include <format>
+
 #include "tests/life/log/consumer.hpp"
 #include "tests/life/log/readers.hpp"
 
@@ -64,21 +66,21 @@ class LogWriter {
     const std::uint64_t first = log_.end;
     std::vector<base::ByteSpan> payloads;
     for (std::uint64_t count = 1 + life_.below(4); count != 0; --count) {
-      std::string payload = fmt::format("#{}#", ++payloads_made);
+      std::string payload = std::format("#{}#", ++payloads_made);
       for (std::uint64_t size = 8 + life_.below(life_.one_in(12) ? 1400 : 200); size != 0; --size) {
         payload += static_cast<char>('0' + life_.below(75));
       }
       payloads.push_back(base::as_bytes(log_.records[log_.end++] = std::move(payload)));
     }
     const bool durable = !life_.one_in(5);
-    life_.tell(fmt::format("{} to {}{}", first, log_.end - 1, durable ? "" : " unsynced"));
+    life_.tell(std::format("{} to {}{}", first, log_.end - 1, durable ? "" : " unsynced"));
     const auto appended = journal->append_numbered(
         payloads, durable ? arena::Durability::synced : arena::Durability::written);
     if (!now_.succeeded(appended)) {
       life_.note("append refused");
       return journal->poisoned() || life_.disk.died() ? lose_writer() : log_.cut_at(first);
     }
-    VARVE_RULE(one_meaning, *appended == first, fmt::format("appended as {}", *appended));
+    VARVE_RULE(one_meaning, *appended == first, std::format("appended as {}", *appended));
     log_.durable_end = durable ? log_.end : log_.durable_end;
     if (log_.damages != 0) {
       now_.find_hurt();  // the file may have been removed under the writer
@@ -99,7 +101,7 @@ class LogWriter {
   }
 
   void drop_before(std::uint64_t number) {
-    life_.tell(fmt::format("before {}", number));
+    life_.tell(std::format("before {}", number));
     consumer_.may_lose_place = consumer_.may_lose_place || number > log_.first;
     ++forced_drops;
     const bool overtakes = consumer_.handle && log_.healthy() && consumer_.first_untaken() < number;
@@ -150,7 +152,7 @@ class LogWriter {
   }
 
   void cut_log(bool restarts, std::uint64_t end) {
-    life_.tell(fmt::format("{} at {}", restarts ? "restart" : "end", end));
+    life_.tell(std::format("{} at {}", restarts ? "restart" : "end", end));
     if (restarts) {
       consumer_.doubt_place();
       ++forced_drops;
@@ -188,14 +190,14 @@ class LogWriter {
  private:
   // The next record gets this number, although the model had later ones.
   void accept_end(std::uint64_t end, bool told) {
-    VARVE_RULE(one_meaning, end <= log_.end, fmt::format("the log ends at record {}", end));
+    VARVE_RULE(one_meaning, end <= log_.end, std::format("the log ends at record {}", end));
     for (std::uint64_t number = std::max(end, log_.first); number < log_.durable_end; ++number) {
-      VARVE_RULE(model, log_.damages != 0, fmt::format("the durable record {} is gone", number));
+      VARVE_RULE(model, log_.damages != 0, std::format("the durable record {} is gone", number));
       VARVE_RULE(told_beforehand,
                  told || (number >= log_.noted_end && life_.excuse("cut end of a log")),
-                 fmt::format("the number {} is used again without a word", number));
+                 std::format("the number {} is used again without a word", number));
       VARVE_RULE(repair_works, log_.hurt.contains(number) || options_.keep_valid_prefix,
-                 fmt::format("the intact record {} is gone", number));
+                 std::format("the intact record {} is gone", number));
       life_.note("number used again");
     }
     if (end < log_.end) {

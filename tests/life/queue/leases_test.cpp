@@ -2,8 +2,9 @@
 // The life of a queue whose workers hold local leases, and so outlast its servers. They act as
 // those of varve.tasks do, and may be paused for any time. Only a worker's death may repeat a
 // function or lose a result.
-#include <fmt/format.h>
 #include <gtest/gtest.h>
+
+#include <format>
 
 #include "base/text_coding.hpp"
 #include "tay/payload/value_json.hpp"
@@ -73,7 +74,7 @@ class LeasedQueueLife final : public ProductLife {
         continue;
       }
       VARVE_RULE(model, stored->state == State::completed,
-                 fmt::format("{} is {}", id, to_text(stored->state)));
+                 std::format("{} is {}", id, to_text(stored->state)));
       const auto result = must(server_->engine.result(*server_->engine.jobs().index_of(job.id)));
       VARVE_RULE(one_meaning, tay::value_json(result) == std::to_string(job.executions),
                  id + " lacks the result of its last run");
@@ -253,7 +254,7 @@ class LeasedQueueLife final : public ProductLife {
   void begin_function(Worker& worker, tay::MapFields order) {
     const std::string id(order.text("job_id"));
     LeasedJob& job = jobs_.at(id);
-    tell(fmt::format("({} starts)", id.substr(0, 6)));
+    tell(std::format("({} starts)", id.substr(0, 6)));
     // A task with `at_most_once` refuses a run that is marked as interrupted.
     VARVE_RULE(told_beforehand, order.boolean("interrupted") || job.executions == 0,
                id + " runs again, and is not marked");

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The life of a job queue: its steps, and the operator who repairs what faults.hpp does to
 // it.
-#include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
+#include <format>
+
+#include "base/format.hpp"
 #include "tay/queue/policy_file.hpp"
 #include "tay/read/v2_root.hpp"
 #include "tests/life/life_plan.hpp"
@@ -172,7 +174,7 @@ class QueueLife final : public FaultyQueue {
   // The file that has the store's id.
   base::Bytes read_marker() {
     return disk
-        .get(fmt::format("{}/{}", k_store, is_v2_ ? tay::k_store_v2_name : tay::k_store_name))
+        .get(std::format("{}/{}", k_store, is_v2_ ? tay::k_store_v2_name : tay::k_store_name))
         .value_or(base::Bytes());
   }
 
@@ -296,7 +298,7 @@ class QueueLife final : public FaultyQueue {
   // consequences that it stated last.
   Announcement run_advised(const Printed::Command& command, const Printed& plan) {
     const Announcement told(json_at(plan.json(), "detail.consequences"));
-    tell(fmt::format("{}", fmt::join(command, " ")));
+    tell(base::join(command, " "));
     if (one_in(8)) {
       if (!crash(one_in(2), 60, [&] { varve(command); }, [] {}) && !during("full disk")) {
         return told;
@@ -419,7 +421,7 @@ class QueueLife final : public FaultyQueue {
     if (is_v2_ && !has_lost_retention_) {
       const Printed info = varve({"info", "--json", k_store});
       VARVE_RULE(trouble_ends,
-                 info.out.contains(fmt::format(R"("terminal_retention":{{"minutes":{}}})",
+                 info.out.contains(std::format(R"("terminal_retention":{{"minutes":{}}})",
                                                k_retention_ms / k_minute_ms)),
                  "the retention has changed; the repair said " + told.text + '\n' + info.text());
     }
@@ -433,12 +435,12 @@ class QueueLife final : public FaultyQueue {
         }
         const bool is_named =
             setting == "paused"
-                ? told.text.contains(fmt::format("queue {} is paused", queue)) ||
-                      told.text.contains(fmt::format("pause of queue {} ends", queue))
-                : told.text.contains(fmt::format("queue {} changes: {} ", queue, setting));
+                ? told.text.contains(std::format("queue {} is paused", queue)) ||
+                      told.text.contains(std::format("pause of queue {} ends", queue))
+                : told.text.contains(std::format("queue {} changes: {} ", queue, setting));
         VARVE_RULE(
             told_beforehand, is_named || (told.warns_of_policies() && excuse("damaged policies")),
-            fmt::format("{} of queue {} changes; the repair said {}", setting, queue, told.text));
+            std::format("{} of queue {} changes; the repair said {}", setting, queue, told.text));
         note(told.backup.empty() ? "policies put back" : "policy changed by a restore");
       }
       if (!told.is_of_repair && saved_policies_.contains(told.backup)) {
@@ -472,7 +474,7 @@ class QueueLife final : public FaultyQueue {
           stored != nullptr && (job.is_gone || (job.state == State::completed &&
                                                 stored->state == job.state && job.result.empty()));
       const auto why = [&](const char* what) {
-        return fmt::format("job {} {} ({}); the repair said {}", id, what, how, told.text);
+        return std::format("job {} {} ({}); the repair said {}", id, what, how, told.text);
       };
       // A backup brings back jobs and results that were lost earlier, or have expired.
       const bool returns_harmlessly =

@@ -9,7 +9,7 @@
 // work of a job of "once" needs a permit, which only a request or an announcement gives.
 #pragma once
 
-#include <fmt/format.h>
+#include <format>
 
 #include "base/text_coding.hpp"
 #include "tay/payload/value_json.hpp"
@@ -201,14 +201,14 @@ class WorkingQueue : public ProductLife {
     VARVE_RULE(one_meaning, jobs_.contains(id) && tay::MapFields(in.map("args")).text("for") == id,
                "an unknown job starts: " + id);
     ModelJob& job = jobs_[id];
-    tell(fmt::format("({} starts)", id.substr(0, 6)));
+    tell(std::format("({} starts)", id.substr(0, 6)));
     if (std::exchange(job.is_unsure, false)) {
       job.attempt = static_cast<std::uint32_t>(in.integer("attempt"));
       job.state = State::available;
       job.not_before_ms = 0;
     }
     VARVE_RULE(told_beforehand, job.is_live() && job.state == State::available && !job.is_held,
-               fmt::format("{} starts again after {} executions", id, job.executions));
+               std::format("{} starts again after {} executions", id, job.executions));
     VARVE_RULE(model, in.integer("attempt") == job.attempt, id + " has the wrong attempt");
     VARVE_RULE(model, now_ms() >= job.not_before_ms, id + " starts early");
     VARVE_RULE(model, std::ranges::count(runs_, id, &Run::job) == 0, id + " runs twice at once");
@@ -288,7 +288,7 @@ class WorkingQueue : public ProductLife {
       run.names.set("result", Json::raw(is_v2_ ? after.result : "null"));
       end(after, State::completed);
     }
-    tell(fmt::format("{} is {}", run.job.substr(0, 6), to_text(after.state)));
+    tell(std::format("{} is {}", run.job.substr(0, 6), to_text(after.state)));
     const tay::WireMessage reply = server_->ask(true, how < 5 ? "failed" : "succeeded", run.names);
     if (!job.is_unsure && !may_fail()) {
       VARVE_RULE(model, tay::MapFields(reply.value).boolean("stale") == run.is_overdue,
@@ -453,11 +453,11 @@ class WorkingQueue : public ProductLife {
       return job.is_gone || has_expired ? "" : "it is missing";
     }
     if (job.is_gone || coarse(stored->state) != job.state) {
-      return fmt::format("it is {}, not {}", to_text(stored->state),
+      return std::format("it is {}, not {}", to_text(stored->state),
                          job.is_gone ? "gone" : to_text(job.state));
     }
     if (job.is_live() && stored->next_attempt != job.attempt) {
-      return fmt::format("its attempt is {}, not {}", stored->next_attempt, job.attempt);
+      return std::format("its attempt is {}, not {}", stored->next_attempt, job.attempt);
     }
     const auto result = job.state == State::completed ? result_of(job) : job.result;
     return job.state != State::completed || result == job.result || (!result && during("damage"))

@@ -5,8 +5,9 @@
 // run after the repair.
 #pragma once
 
-#include <fmt/ranges.h>
+#include <format>
 
+#include "base/format.hpp"
 #include "model/cursor.hpp"
 #include "model/descriptor.hpp"
 #include "tests/life/readers/store.hpp"
@@ -162,9 +163,9 @@ class ReaderOracle {
       }
     }
     VARVE_RULE(one_meaning, how.count ? how.count == expected.size() : lines == expected,
-               fmt::format("{} got {} rows:\n{}\ninstead of these {}:\n{}", reader_,
-                           how.count.value_or(lines.size()), fmt::join(lines, "\n"),
-                           expected.size(), fmt::join(expected, "\n")));
+               std::format("{} got {} rows:\n{}\ninstead of these {}:\n{}", reader_,
+                           how.count.value_or(lines.size()), base::join(lines, "\n"),
+                           expected.size(), base::join(expected, "\n")));
     return !expected.empty();
   }
   std::string said(const model::Continuity& how) const { return reader_ + " said: " + how.text(); }
@@ -274,10 +275,10 @@ class ReaderOracle {
       }
     }
     if (!starts_over && store_.format.has_seq()) {
-      VARVE_RULE(loss_is_told, lost.empty(), fmt::format("{} skips {} silently", reader_, lost));
+      VARVE_RULE(loss_is_told, lost.empty(), std::format("{} skips {} silently", reader_, lost));
     } else if (!starts_over) {
       VARVE_RULE(loss_is_told, reported == lost.size() && gaps.empty() == lost.empty(),
-                 fmt::format("{} reports {} of {} lost records", reader_, reported, lost.size()));
+                 std::format("{} reports {} of {} lost records", reader_, reported, lost.size()));
     }
   }
 

@@ -2,6 +2,7 @@
 // The readers of a life that reach an archive through its server.
 #pragma once
 
+#include <format>
 #include <semaphore>
 #include <thread>
 
@@ -336,7 +337,7 @@ class PausedRecorder final : public CopyingReader {
     });
     expected.resize(expected.size() - std::min(revived, expected.size()));
     VARVE_RULE(one_meaning, payloads == expected,
-               fmt::format("the recorder adds {} instead of {}", payloads, expected));
+               std::format("the recorder adds {} instead of {}", payloads, expected));
     return false;
   }
 

@@ -3,7 +3,7 @@
 // restores, damage and kills, with a model of every record that it has had.
 #pragma once
 
-#include <fmt/format.h>
+#include <format>
 
 #include "base/bytes.hpp"
 #include "jss/read/gap_notes.hpp"
@@ -138,7 +138,7 @@ class LifeStore {
     request.threads = 1;
     const Verdict verdict = must(view->scan(request, rows, findings), "reading").verdict;
     VARVE_RULE(model, verdict == Verdict::clean || (is_damaged() && store == path),
-               fmt::format("{} is {}", store, to_text(verdict)));
+               std::format("{} is {}", store, to_text(verdict)));
     return std::move(rows.lines);
   }
   std::vector<std::string> present_lines() const {

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "cli/arguments.hpp"
 
-#include <fmt/format.h>
-
 #include <array>
 #include <utility>
 
 #include <algorithm>
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 
 namespace varve::cli {
@@ -15,7 +14,7 @@ namespace {
 
 std::unexpected<Error> bad(std::string_view option, std::string_view text, std::string_view want) {
   return fail(ErrorCode::invalid_argument, std::string(option),
-              fmt::format("--{} '{}': {}", option, text, want));
+              base::format("--{} '{}': {}", option, text, want));
 }
 
 }  // namespace

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "cli/help.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 
 #include <filesystem>
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/ordinary_options.hpp"
 #include "cli/products.hpp"
@@ -29,8 +27,8 @@ std::string example_lines(std::span<const Example> examples, const Style& style,
   }
   std::string out;
   for (const Example& example : examples) {
-    out += fmt::format("  varve {:{}}  {}\n", example.arguments, widest,
-                       style.dim("# " + example.says));
+    out += base::format("  varve {:{}}  {}\n", example.arguments, widest,
+                        style.dim("# " + example.says));
   }
   if (style.colour()) {  // fitted() finds comments in plain text only
     const std::string plain = example_lines(examples, Style(false), terminal::k_pipe_width);
@@ -83,10 +81,10 @@ std::string manual_paragraph() {
   const auto prefix =
       std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path().parent_path();
   const auto manual = prefix / "share/doc/varve/docs";
-  return fmt::format("The manual is in {}; it begins with README.md.",
-                     std::filesystem::exists(manual / "README.md", ignored)
-                         ? terminal::printable(manual.string())
-                         : "docs/ of Varve's sources");
+  return base::format("The manual is in {}; it begins with README.md.",
+                      std::filesystem::exists(manual / "README.md", ignored)
+                          ? terminal::printable(manual.string())
+                          : "docs/ of Varve's sources");
 }
 
 std::string all_options_text(std::span<const Option> options, const Style& style,
@@ -116,8 +114,8 @@ std::string ordinary_options_text(const Command& command, std::span<const Option
     }
   }
   return style.bold("Options") + '\n' + table.text(width, 2) + '\n' +
-         terminal::wrap_words(fmt::format("`varve {} --help-all` lists all {} options.",
-                                          command.name, options.size()),
+         terminal::wrap_words(base::format("`varve {} --help-all` lists all {} options.",
+                                           command.name, options.size()),
                               width, 0) +
          '\n';
 }
@@ -127,9 +125,9 @@ std::string ordinary_options_text(const Command& command, std::span<const Option
 std::string full_description(const Command& command) {
   std::string text = command.description;
   if (!command.no_dry_run.empty()) {
-    text += fmt::format("\n\nThere is no dry run: {}.", command.no_dry_run);
+    text += base::format("\n\nThere is no dry run: {}.", command.no_dry_run);
   }
-  return command.page.empty() ? text : fmt::format("{}\n\nSee {}.", text, command.page);
+  return command.page.empty() ? text : base::format("{}\n\nSee {}.", text, command.page);
 }
 
 std::vector<HelpSection> help_sections() {
@@ -179,7 +177,7 @@ std::string usage_line(const Command& command) {
 }
 
 std::string option_heading(const Option& option) {
-  std::string text = option.short_name != 0 ? fmt::format("-{}, ", option.short_name) : "    ";
+  std::string text = option.short_name != 0 ? base::format("-{}, ", option.short_name) : "    ";
   text += "--" + option.name;
   return option.value_name.empty() ? text : text + ' ' + option.value_name;
 }
@@ -187,7 +185,7 @@ std::string option_heading(const Option& option) {
 std::string option_text(const Option& option) {
   std::string text = option.help;
   if (!option.choices.empty()) {
-    text += fmt::format(" [{}]", fmt::join(split_words(option.choices), "|"));
+    text += base::format(" [{}]", base::join(split_words(option.choices), "|"));
   }
   if (option.repeatable) {
     text += " (may be repeated)";
@@ -266,7 +264,7 @@ std::string exit_code_help(const Style& style, std::size_t width) {
 }
 
 std::string version_text(std::span<const Format* const> formats) {
-  std::string out = fmt::format("varve {}\nformats:", version());
+  std::string out = base::format("varve {}\nformats:", version());
   for (const Format* format : formats) {
     if (model::is_built(*format)) {
       out += ' ';

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "cli/open.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <array>
 
 #include "base/article.hpp"
 #include "base/bytes.hpp"
+#include "base/format.hpp"
 #include "base/zstd/text_decoder.hpp"
 #include "cli/remedy.hpp"
 #include "cli/remote_session.hpp"
@@ -51,21 +49,22 @@ Result<void> take_format_option(const Session& session, const std::string& name,
   const std::vector<Option> offered = format_options(format, session.command().name);
   const auto option = std::ranges::find(offered, name, &Option::name);
   if (option == offered.end()) {
-    return usage(name, fmt::format("--{} does not apply to {} store (only to: {}){}", name,
-                                   base::with_article(format.name()), offered_by(session, name),
-                                   name == "from" && format.has_seq()
-                                       ? "; --seq N.. starts at a sequence number"
-                                       : ""));
+    return usage(name, base::format("--{} does not apply to {} store (only to: {}){}", name,
+                                    base::with_article(format.name()), offered_by(session, name),
+                                    name == "from" && format.has_seq()
+                                        ? "; --seq N.. starts at a sequence number"
+                                        : ""));
   }
   std::vector<std::string> values = session.arguments().values(name);
   if (!option->filters) {  // an option has one value
-    values = {option->repeatable ? fmt::to_string(fmt::join(values, {&model::k_value_separator, 1}))
+    values = {option->repeatable ? base::join(values, {&model::k_value_separator, 1})
                                  : values.back()};
   }
   for (const std::string& value : values) {
     if (!option->choices.empty() && !lists_word(option->choices, value)) {
-      return usage(name, fmt::format("--{} '{}': for {}, expected one of: {}", name, value,
-                                     format.name(), fmt::join(split_words(option->choices), ", ")));
+      return usage(
+          name, base::format("--{} '{}': for {}, expected one of: {}", name, value, format.name(),
+                             base::join(split_words(option->choices), ", ")));
     }
     if (option->filters) {
       target.predicate.terms.push_back({name, value});
@@ -85,10 +84,10 @@ Result<void> take_log_options(const Session& session, Target& target) {
       const bool has_from = std::ranges::count(options, "from", &OptionSpec::name) != 0;
       return usage(
           "seq",
-          fmt::format("--seq: {} records have no sequence numbers{}", format.name(),
-                      has_from
-                          ? "; `cat --from N` starts at a record, and --number A..B selects records"
-                          : ""));
+          base::format(
+              "--seq: {} records have no sequence numbers{}", format.name(),
+              has_from ? "; `cat --from N` starts at a record, and --number A..B selects records"
+                       : ""));
     }
     VARVE_ASSIGN(const SeqRange range, parse_seq(arguments.value("seq")));
     target.predicate.seq_first = range.first;
@@ -98,7 +97,8 @@ Result<void> take_log_options(const Session& session, Target& target) {
                                       std::pair("until", &target.predicate.until_us)}) {
     if (arguments.has(name)) {
       if (!format.has_time()) {
-        return usage(name, fmt::format("--{}: {} records have no timestamps", name, format.name()));
+        return usage(name,
+                     base::format("--{}: {} records have no timestamps", name, format.name()));
       }
       VARVE_ASSIGN(*time_us, session.time_us(name));
     }
@@ -114,7 +114,7 @@ Result<void> take_options(const Session& session, Target& target) {
   VARVE_ASSIGN(const std::uint64_t threads,
                parse_count("threads", arguments.value("threads", "0")));
   if (threads > k_max_threads) {
-    return usage("threads", fmt::format("--threads: the maximum is {}", k_max_threads));
+    return usage("threads", base::format("--threads: the maximum is {}", k_max_threads));
   }
   target.threads = static_cast<unsigned>(threads);
   if (session.command().name != "backup") {  // its --since names a directory
@@ -189,16 +189,16 @@ Result<Target> locate_target(const Session& session, const std::string& path) {
       store::locate(context.formats, context.files, path, session.arguments().value("format"));
   if (!found && found.error().code == ErrorCode::not_a_store) {
     if (const auto packing = packing_of_file(context.files, path)) {
-      found.error().message = fmt::format("this file is packed with {}; unpack it with `{}` first",
-                                          packing->name, packing->unpacker);
+      found.error().message = base::format("this file is packed with {}; unpack it with `{}` first",
+                                           packing->name, packing->unpacker);
     }
   }
   VARVE_ASSIGN(const store::Located located, std::move(found));
   if (located.confidence != Confidence::by_content && session.has("format")) {
     if (const auto detected = store::locate(context.formats, context.files, path);
         detected && detected->confidence == Confidence::by_content) {
-      session.warn_once(fmt::format("{}: its content is {}, but --format says {}", path,
-                                    detected->format->name(), located.format->name()));
+      session.warn_once(base::format("{}: its content is {}, but --format says {}", path,
+                                     detected->format->name(), located.format->name()));
     }
   }
   VARVE_TRY(keep_outputs_outside(session, located.path));
@@ -225,8 +225,9 @@ Result<Target> new_target(const Session& session, const std::string& path) {
   if (target.format == nullptr) {
     return usage(
         "format",
-        fmt::format("pass --as log or --as queue; otherwise --format is required; choose one of {}",
-                    store::format_names(context.formats)));
+        base::format(
+            "pass --as log or --as queue; otherwise --format is required; choose one of {}",
+            store::format_names(context.formats)));
   }
   VARVE_TRY(take_options(session, target));
   VARVE_TRY(keep_out_of_stores(session, path));

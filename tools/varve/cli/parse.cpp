@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "cli/parse.hpp"
+#include "base/format.hpp"
 #include "cli/products.hpp"
-
-#include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -13,13 +11,13 @@ namespace varve::cli {
 namespace {
 
 std::unexpected<Error> command_usage(const Command& command, const std::string& message) {
-  return usage_error(fmt::format("{} (see `varve {} --help`)", message, command.name));
+  return usage_error(base::format("{} (see `varve {} --help`)", message, command.name));
 }
 
 std::string names_of(const Option& option) {
   std::string names = "--" + option.name;
   if (option.short_name != 0) {
-    names = fmt::format("-{},{}", option.short_name, names);
+    names = base::format("-{},{}", option.short_name, names);
   }
   return names;
 }
@@ -70,8 +68,8 @@ std::string unknown_option(const Command& command, const std::string& word,
       nearest = nearest_option(meant, options);
     }
   }
-  return fmt::format("unknown option {}{}", word,
-                     nearest != nullptr ? "; did you mean --" + nearest->name + '?' : "");
+  return base::format("unknown option {}{}", word,
+                      nearest != nullptr ? "; did you mean --" + nearest->name + '?' : "");
 }
 
 Result<void> check_operands(const Command& command, const std::vector<std::string>& operands) {
@@ -82,25 +80,25 @@ Result<void> check_operands(const Command& command, const std::vector<std::strin
     unlimited = unlimited || operand.repeats;
   }
   if (operands.empty() && !command.actions.empty()) {
-    return command_usage(command, fmt::format("ACTION is missing; use one of {}",
-                                              fmt::join(split_words(command.actions), ", ")));
+    return command_usage(command, base::format("ACTION is missing; use one of {}",
+                                               base::join(split_words(command.actions), ", ")));
   }
   if (operands.size() < least) {
     return command_usage(command,
-                         fmt::format("{} is missing", command.operands[operands.size()].name));
+                         base::format("{} is missing", command.operands[operands.size()].name));
   }
   if (!unlimited && operands.size() > command.operands.size()) {
     const std::string& extra = operands[command.operands.size()];
     const bool has_output = std::ranges::any_of(
         command.options, [](const Option& option) { return option.short_name == 'o'; });
     return command_usage(command,
-                         fmt::format("unexpected argument '{}'{}", extra,
-                                     has_output ? "; did you mean -o " + extra + '?' : ""));
+                         base::format("unexpected argument '{}'{}", extra,
+                                      has_output ? "; did you mean -o " + extra + '?' : ""));
   }
   for (std::size_t i = 0; i < operands.size(); ++i) {
     const Operand& operand = command.operands[std::min(i, command.operands.size() - 1)];
     if (operands[i].empty() && !operand.optional) {
-      return command_usage(command, fmt::format("{} is empty", operand.name));
+      return command_usage(command, base::format("{} is empty", operand.name));
     }
   }
   return {};
@@ -109,25 +107,25 @@ Result<void> check_operands(const Command& command, const std::vector<std::strin
 Result<void> check_values(const Command& command, const Option& option,
                           const std::vector<std::string>& values) {
   if (values.size() > 1 && !option.repeatable && !option.value_name.empty()) {
-    return command_usage(command, fmt::format("--{} is given twice", option.name));
+    return command_usage(command, base::format("--{} is given twice", option.name));
   }
   for (const std::string& value : values) {
     // As a script with an unset variable gives it.
     if (value.empty() && !option.filters) {
-      return command_usage(command, fmt::format("--{} requires a value", option.name));
+      return command_usage(command, base::format("--{} requires a value", option.name));
     }
     if (value == "-" && lists_word(k_output_options, option.name) &&
         option.name != command.stdout_option) {
       return command_usage(
-          command, fmt::format("--{} cannot be standard output; give a path, or ./- for that name",
-                               option.name));
+          command, base::format("--{} cannot be standard output; give a path, or ./- for that name",
+                                option.name));
     }
     if (!option.choices.empty() && !lists_word(option.choices, value)) {
       const bool means_output = option.name == "format" && command.name == "export";
       return command_usage(
-          command, fmt::format("--{} '{}': expected one of: {}{}", option.name, value,
-                               fmt::join(split_words(option.choices), ", "),
-                               means_output ? "; --to selects the form of the output" : ""));
+          command, base::format("--{} '{}': expected one of: {}{}", option.name, value,
+                                base::join(split_words(option.choices), ", "),
+                                means_output ? "; --to selects the form of the output" : ""));
     }
   }
   return {};
@@ -155,7 +153,7 @@ Result<Arguments> parse(const Command& command, std::span<const Format* const> f
   }
   app.add_option("operands", arguments.operands);
   if (const std::string* word = option_without_value(words)) {
-    return command_usage(command, fmt::format("{} requires a value", *word));
+    return command_usage(command, base::format("{} requires a value", *word));
   }
   try {
     std::vector<std::string> reversed(words.size());  // as CLI11 wants them

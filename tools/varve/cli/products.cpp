@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "cli/products.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <optional>
 #include <utility>
 
+#include "base/format.hpp"
 #include "model/missing_product.hpp"
 
 namespace varve::cli {
@@ -29,7 +27,7 @@ constexpr Product k_products[] = {{"log", "arena", "log log/ outbox"},
 std::string_view product_named_by(std::string_view word) {
   for (const Product& product : k_products) {
     if (lists_word(product.example_words, word) ||
-        word.contains(fmt::format(".{}", product.format))) {
+        word.contains(base::format(".{}", product.format))) {
       return product.name;
     }
   }
@@ -63,7 +61,7 @@ std::optional<Example> without_products(const Example& example,
   if (std::ranges::any_of(split_words(example.says), is_missing)) {
     return std::nullopt;
   }
-  return Example{fmt::to_string(fmt::join(words, " ")), example.says};
+  return Example{base::join(words, " "), example.says};
 }
 
 }  // namespace
@@ -74,7 +72,7 @@ Result<void> refuse_missing_command(std::string_view verb) {
       {"queue", "job"}, {"feed", "feed record sql export index mirror gaps serve"}};
   for (const auto& [product, verbs] : k_commands_of) {
     if (lists_word(verbs, verb) && find_command(verb) == nullptr) {
-      return model::missing_product(fmt::format("`varve {}`", verb), product);
+      return model::missing_product(base::format("`varve {}`", verb), product);
     }
   }
   return {};
@@ -85,8 +83,8 @@ std::string missing_products_text(std::span<const Format* const> formats) {
   if (products.empty()) {
     return {};
   }
-  return fmt::format("this build lacks the product{} {}", products.size() > 1 ? "s" : "",
-                     fmt::join(products, ", "));
+  return base::format("this build lacks the product{} {}", products.size() > 1 ? "s" : "",
+                      base::join(products, ", "));
 }
 
 std::vector<Example> examples_of(const Command& command, std::span<const Format* const> formats) {

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "cli/remedy.hpp"
 
-#include <fmt/format.h>
-
 #include <cerrno>
 
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/other_reading.hpp"
@@ -35,8 +34,8 @@ constexpr std::string_view k_consumer_place_suffix = ".place";
 
 std::string command_on(const Session& session, const char* verb, const std::string& store,
                        const char* flag = "") {
-  return fmt::format("`varve {}{}{} {}`", verb, flag, carried_options(session, *find_command(verb)),
-                     shell_word(store));
+  return base::format("`varve {}{}{} {}`", verb, flag,
+                      carried_options(session, *find_command(verb)), shell_word(store));
 }
 
 std::string advice_for(const Session& session, const std::string& store) {
@@ -44,9 +43,9 @@ std::string advice_for(const Session& session, const std::string& store) {
   const std::string options = carried_options(session, *find_command("repair"));
   if (session.command().name == "backup" && session.has("into") &&
       store::use_of_store(files, store) == store::StoreUse::ordinary) {
-    return fmt::format("`{} --backups {}` finds the least harmful repair",
-                       model::repair_command(store, options),
-                       shell_word(session.arguments().value("into")));
+    return base::format("`{} --backups {}` finds the least harmful repair",
+                        model::repair_command(store, options),
+                        shell_word(session.arguments().value("into")));
   }
   return store::damage_advice(files, store, options);
 }
@@ -58,7 +57,7 @@ std::string space_remedy(const Session& session, const std::string& store) {
   if (found) {
     if (const auto view = found->format->open(context.files, found->path, {})) {
       if (const auto info = (*view)->info()) {
-        return fmt::format("free up to {} bytes and try again", info->bytes_allocated);
+        return base::format("free up to {} bytes and try again", info->bytes_allocated);
       }
     }
   }
@@ -108,7 +107,7 @@ std::string next_step(const Session& session, const Error& error, const std::str
   const Command& verb = session.command();
   const bool broken = is_broken(error);
   if (model::is_unreadable(error) && error.path.starts_with(store)) {
-    return fmt::format(
+    return base::format(
         "check the disk first (dmesg, smartctl), and if it is failing, copy it with ddrescue; then "
         "{}{}",
         advice_for(session, store),
@@ -137,7 +136,7 @@ std::string next_step(const Session& session, const Error& error, const std::str
   }
   if (error.system_errno == ENOENT && error.path == store && lists_word("append job", verb.name)) {
     const bool is_queue = verb.name == "job";
-    return fmt::format(
+    return base::format(
         "if the store should exist, check that its volume is mounted, or repair it from its "
         "backups; otherwise `varve init {} {}` creates {}",
         is_queue ? "--as queue" : "--as log", shell_word(store),

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "cli/remote_session.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <chrono>
 
+#include "base/format.hpp"
 #include "remote/common/address.hpp"
 
 namespace varve::cli {
@@ -30,7 +29,7 @@ void hide_queries(Arguments& arguments) {
     for (int number = 2;
          arguments.has(query_key(operand)) || std::ranges::find(typed, operand) != typed.end();
          ++number) {
-      operand = fmt::format("{}#{}", shown, number);
+      operand = base::format("{}#{}", shown, number);
     }
     arguments.options[query_key(operand)] = {query};
   }
@@ -78,9 +77,9 @@ serve::PauseObserver show_pauses(const Session& session) {
     } else if (session.progress_mode() == terminal::ProgressMode::line) {
       err.print(left.count() == 0
                     ? "\r\x1b[K"
-                    : fmt::format("\r{}: rate limited by the server; waiting {} s\x1b[K",
-                                  session.command().name,
-                                  std::chrono::ceil<std::chrono::seconds>(left).count()));
+                    : base::format("\r{}: rate limited by the server; waiting {} s\x1b[K",
+                                   session.command().name,
+                                   std::chrono::ceil<std::chrono::seconds>(left).count()));
     }
     err.flush();
   });

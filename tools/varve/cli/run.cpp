@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // From the command line to a verb and back to an exit code.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <exception>
 #include <new>
 
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/help.hpp"
 #include "cli/interrupt.hpp"
@@ -75,13 +75,13 @@ std::string verb_meant_by(const std::string& word) {
 }
 
 std::string unknown_verb(const std::string& word) {
-  std::string message = fmt::format("unknown verb '{}'", word);
+  std::string message = base::format("unknown verb '{}'", word);
   if (lists_word("check fsck validate test", word)) {
     message += "; `varve verify STORE` checks a store";
   } else if (lists_word("fix rescue", word)) {
     message += "; `varve verify STORE` says what is wrong, and `varve repair STORE` repairs it";
   } else if (const std::string meant = verb_meant_by(word); !meant.empty()) {
-    message += fmt::format("; did you mean `varve {}`?", meant);
+    message += base::format("; did you mean `varve {}`?", meant);
   }
   return message + " (`varve --help` lists the verbs)";
 }
@@ -114,7 +114,7 @@ int dispatch(const Context& context, const std::vector<std::string>& words) {
     return describe_program(context, first);
   }
   if (first.starts_with('-')) {
-    return refuse(context, words, fmt::format("put the verb before {}", first));
+    return refuse(context, words, base::format("put the verb before {}", first));
   }
   if (const auto built = refuse_missing_command(first); !built) {
     return refuse(context, words, built.error());
@@ -148,9 +148,9 @@ int dispatch(const Context& context, const std::vector<std::string>& words) {
 int confess(const Context& context, const char* what) {
   terminal::OutputStream err(context.error);
   err.print(
-      fmt::format("varve: this is a bug in varve: {}\nvarve: please report it with this message "
-                  "and the command that you ran\n",
-                  what));
+      base::format("varve: this is a bug in varve: {}\nvarve: please report it with this message "
+                   "and the command that you ran\n",
+                   what));
   return k_bug;
 }
 

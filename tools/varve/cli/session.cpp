@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "cli/session.hpp"
 
-#include <fmt/format.h>
-
 #include <utility>
 
+#include "base/format.hpp"
 #include "cli/remedy.hpp"
 #include "encoders/report_json.hpp"
 
@@ -50,7 +49,7 @@ Result<std::int64_t> Session::time_us(std::string_view option, std::string_view 
   const std::string text = arguments_.value(option);
   VARVE_ASSIGN(const base::TypedTime time, parse_time(option, text, started_us()));
   if (!time.warning.empty()) {
-    warn_once(fmt::format("--{0} {1}{2}{1}: {3}", option, quote, text, time.warning));
+    warn_once(base::format("--{0} {1}{2}{1}: {3}", option, quote, text, time.warning));
   }
   return time.microseconds;
 }

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "cli/store_entries.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
+#include "base/format.hpp"
 #include "model/descriptor.hpp"
 #include "remote/common/address.hpp"
 #include "terminal/style.hpp"
@@ -52,8 +51,9 @@ std::string entries_text(const std::vector<std::string>& paths) {
   for (std::size_t i = 0; i < std::min(paths.size(), k_max_named); ++i) {
     out += (i == 0 ? "" : ", ") + terminal::printable(paths[i]);
   }
-  return paths.size() > k_max_named ? fmt::format("{} and {} more", out, paths.size() - k_max_named)
-                                    : out;
+  return paths.size() > k_max_named
+             ? base::format("{} and {} more", out, paths.size() - k_max_named)
+             : out;
 }
 
 }  // namespace varve::cli

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "terminal/numbers.hpp"
 
-#include <fmt/format.h>
-
 #include <array>
 
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 
 namespace varve::terminal {
@@ -28,24 +27,24 @@ std::string human_bytes(double bytes) {
     bytes /= 1000;
     ++unit;
   }
-  return fmt::format("{:.{}f} {}", bytes, unit == 0 || bytes >= 99.95 ? 0 : 1, k_units[unit]);
+  return base::format("{:.{}f} {}", bytes, unit == 0 || bytes >= 99.95 ? 0 : 1, k_units[unit]);
 }
 
 std::string human_seconds(double seconds) {
   if (seconds >= 120) {
     const auto whole = static_cast<std::uint64_t>(seconds);
-    return whole >= 7200 ? fmt::format("{} h {} min", whole / 3600, whole % 3600 / 60)
-                         : fmt::format("{} min {} s", whole / 60, whole % 60);
+    return whole >= 7200 ? base::format("{} h {} min", whole / 3600, whole % 3600 / 60)
+                         : base::format("{} min {} s", whole / 60, whole % 60);
   }
-  return seconds < 1 ? fmt::format("{:.2g} s", seconds) : fmt::format("{:.1f} s", seconds);
+  return seconds < 1 ? base::format("{:.2g} s", seconds) : base::format("{:.1f} s", seconds);
 }
 
 std::string counted(std::uint64_t count, std::string_view one, std::string_view many) {
   if (count == 1) {
-    return fmt::format("1 {}", one);
+    return base::format("1 {}", one);
   }
-  return many.empty() ? fmt::format("{} {}s", grouped(count), one)
-                      : fmt::format("{} {}", grouped(count), many);
+  return many.empty() ? base::format("{} {}s", grouped(count), one)
+                      : base::format("{} {}", grouped(count), many);
 }
 
 std::string rfc3339(std::int64_t microseconds) {

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "terminal/progress.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
+#include "base/format.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
 
@@ -77,8 +76,8 @@ void Progress::update_rows(std::uint64_t rows, std::string_view unit) {
     err_.flush();
     return;
   }
-  show(fmt::format("{}, {}/s", counted(rows, unit),
-                   grouped(static_cast<std::uint64_t>(static_cast<double>(rows) / seconds))));
+  show(base::format("{}, {}/s", counted(rows, unit),
+                    grouped(static_cast<std::uint64_t>(static_cast<double>(rows) / seconds))));
 }
 
 void Progress::print_json(std::uint64_t done, std::uint64_t total,
@@ -108,8 +107,8 @@ bool Progress::update(std::uint64_t done, std::uint64_t total, std::optional<std
   if (knows_total_ && total > 0 && done > 0) {
     const double share = std::min(1.0, static_cast<double>(done) / static_cast<double>(total));
     const double left_s = seconds * (1 - share) / share;
-    line += fmt::format(", {:.0f} %, {}/s, {} left", share * 100, human_bytes(rate),
-                        human_seconds(left_s));
+    line += base::format(", {:.0f} %, {}/s, {} left", share * 100, human_bytes(rate),
+                         human_seconds(left_s));
   }
   show(rows ? line + ", " + counted(*rows, "row") : line);
   return true;

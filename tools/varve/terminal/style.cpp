@@ -1,21 +1,20 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "terminal/style.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <bit>
 #include <cstdlib>
 #include <span>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/text_coding.hpp"
 #include "terminal/stream.hpp"
 
 namespace varve::terminal {
 
 std::string Style::wrap(std::string_view code, std::string_view text) const {
-  return colour_ && !text.empty() ? fmt::format("\x1b[{}m{}\x1b[0m", code, text)
+  return colour_ && !text.empty() ? base::format("\x1b[{}m{}\x1b[0m", code, text)
                                   : std::string(text);
 }
 
@@ -106,9 +105,9 @@ std::string printable(std::string_view text) {
     const auto [point, bytes] =
         utf8 ? first_character(text) : Character{static_cast<unsigned char>(text.front()), 1};
     if (point < 0x20 || (point >= 0x7F && (point < 0xA0 || !utf8))) {
-      out += fmt::format("\\x{:02X}", std::uint32_t{point});
+      out += base::format("\\x{:02X}", std::uint32_t{point});
     } else if (is_among(point, k_layout_controls)) {
-      out += fmt::format("\\u{:04X}", std::uint32_t{point});
+      out += base::format("\\u{:04X}", std::uint32_t{point});
     } else {
       out += text.substr(0, bytes);
     }
@@ -125,7 +124,7 @@ std::string without_unicode_controls(std::string_view text) {
       out += text.front();
       bytes = 1;
     } else if (bytes > 1 && (point < 0xA0 || is_among(point, k_layout_controls))) {
-      out += fmt::format("\\u{:04X}", std::uint32_t{point});
+      out += base::format("\\u{:04X}", std::uint32_t{point});
     } else {
       out += text.substr(0, bytes);
     }
@@ -231,7 +230,7 @@ std::string fitted(std::string_view text, std::size_t width) {
     if (display_width(line) <= width || (is_command && comment == line.npos)) {
       out.append(line).append(1, '\n');
     } else if (is_command) {
-      out += fitted(fmt::format("{}\n", line.substr(comment)), width);
+      out += fitted(base::format("{}\n", line.substr(comment)), width);
       out.append(line.substr(0, line.find_last_not_of(' ', comment) + 1)).append(1, '\n');
     } else {
       out.append(indent, ' ').append(wrap_words(words, width, indent)).append(1, '\n');

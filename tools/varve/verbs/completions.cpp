@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve completions`: completion scripts for shells.
-#include <fmt/format.h>
 
+#include "base/format.hpp"
 #include "base/shell_word.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/session.hpp"
@@ -72,13 +72,13 @@ std::vector<OfferedOptions> offered_options(const Command& command,
 }
 
 std::string fish_option(const Option& option, const std::string& condition) {
-  std::string out = fmt::format("complete -c varve -n '{}' -l {}", condition, option.name);
-  out += option.short_name != 0 ? fmt::format(" -s {}", option.short_name) : "";
+  std::string out = base::format("complete -c varve -n '{}' -l {}", condition, option.name);
+  out += option.short_name != 0 ? base::format(" -s {}", option.short_name) : "";
   if (!option.value_name.empty()) {
     out += names_a_file(option) ? " -r" : " -x";
   }
-  out += option.choices.empty() ? "" : fmt::format(" -a '{}'", option.choices);
-  return out + fmt::format(" -d '{}'\n", in_fish_quotes(option.help));
+  out += option.choices.empty() ? "" : base::format(" -a '{}'", option.choices);
+  return out + base::format(" -d '{}'\n", in_fish_quotes(option.help));
 }
 
 std::string bash_values(const Command& command, const std::vector<Option>& options) {
@@ -89,11 +89,11 @@ std::string bash_values(const Command& command, const std::vector<Option>& optio
     }
     std::string pattern = command.name + ":--" + option.name;
     if (option.short_name != 0) {
-      pattern += fmt::format("|{}:-{}", command.name, option.short_name);
+      pattern += base::format("|{}:-{}", command.name, option.short_name);
     }
     const std::string reply =
-        fmt::format("COMPREPLY=($(compgen -W '{}' -- \"$current\")); ", option.choices);
-    out += fmt::format("        {}) {}return ;;\n", pattern, option.choices.empty() ? "" : reply);
+        base::format("COMPREPLY=($(compgen -W '{}' -- \"$current\")); ", option.choices);
+    out += base::format("        {}) {}return ;;\n", pattern, option.choices.empty() ? "" : reply);
   }
   return out;
 }
@@ -101,16 +101,16 @@ std::string bash_values(const Command& command, const std::vector<Option>& optio
 std::string zsh_option(const Option& option) {
   std::string action;
   if (!option.value_name.empty()) {
-    action = fmt::format(":{}:{}", in_zsh_spec(option.value_name),
-                         !option.choices.empty() ? "(" + option.choices + ")"
-                         : names_a_file(option)  ? "_files"
-                                                 : " ");
+    action = base::format(":{}:{}", in_zsh_spec(option.value_name),
+                          !option.choices.empty() ? "(" + option.choices + ")"
+                          : names_a_file(option)  ? "_files"
+                                                  : " ");
   }
-  const std::string body = fmt::format("[{}]{}", in_zsh_spec(option.help), action);
+  const std::string body = base::format("[{}]{}", in_zsh_spec(option.help), action);
   const char* repeat = option.repeatable ? "*" : "";
-  std::string out = fmt::format("          '{}--{}{}'", repeat, option.name, body);
+  std::string out = base::format("          '{}--{}{}'", repeat, option.name, body);
   if (option.short_name != 0) {
-    out += fmt::format(" \\\n          '{}-{}{}'", repeat, option.short_name, body);
+    out += base::format(" \\\n          '{}-{}{}'", repeat, option.short_name, body);
   }
   return out;
 }
@@ -122,7 +122,7 @@ std::string bash_completion(std::span<const Format* const> formats) {
     const std::vector<Option> options = listed_options_of(*command, formats);
     values += bash_values(*command, options);
     if (!command->actions.empty()) {
-      values += fmt::format(
+      values += base::format(
           "        {0}:{0}) [[ $current = -* ]] || {{ COMPREPLY=($(compgen -W '{1}' -- "
           "\"$current\")); return; }} ;;\n",
           command->name, command->actions);
@@ -130,14 +130,14 @@ std::string bash_completion(std::span<const Format* const> formats) {
     for (const OfferedOptions& offered : offered_options(*command, formats)) {
       std::string names;
       for (const Option& option : offered.options) {
-        names += fmt::format("{}--{}", names.empty() ? "" : " ", option.name);
-        names += option.short_name != 0 ? fmt::format(" -{}", option.short_name) : "";
+        names += base::format("{}--{}", names.empty() ? "" : " ", option.name);
+        names += option.short_name != 0 ? base::format(" -{}", option.short_name) : "";
       }
-      words += fmt::format("        {}) options='{}'; words='{}' ;;\n", offered.pattern, names,
-                           operand_words(*command));
+      words += base::format("        {}) options='{}'; words='{}' ;;\n", offered.pattern, names,
+                            operand_words(*command));
     }
   }
-  return fmt::format(R"(# bash completion for varve, printed by `varve completions bash`
+  return base::format(R"(# bash completion for varve, printed by `varve completions bash`
 _varve() {{
     local current=${{COMP_WORDS[COMP_CWORD]}} previous=${{COMP_WORDS[COMP_CWORD-1]}}
     local verb=${{COMP_WORDS[1]}} options='' words=''
@@ -163,28 +163,28 @@ _varve() {{
 }}
 complete -F _varve varve
 )",
-                     verb_names(), values, words);
+                      verb_names(), values, words);
 }
 
 std::string zsh_completion(std::span<const Format* const> formats) {
   std::string verbs;
   std::string cases;
   for (const Command* command : commands()) {
-    verbs += fmt::format("    '{}:{}'\n", command->name, in_zsh_spec(command->summary));
+    verbs += base::format("    '{}:{}'\n", command->name, in_zsh_spec(command->summary));
     for (const OfferedOptions& offered : offered_options(*command, formats)) {
-      cases += fmt::format("      {})\n        _arguments \\\n", offered.pattern);
+      cases += base::format("      {})\n        _arguments \\\n", offered.pattern);
       for (const Option& option : offered.options) {
         cases += zsh_option(option) + " \\\n";
       }
       if (!command->actions.empty()) {
-        cases += fmt::format("          '1:action:({})' \\\n", command->actions);
+        cases += base::format("          '1:action:({})' \\\n", command->actions);
       }
       const std::string words = operand_words(*command);
       cases += words.empty() ? "          '*:file:_files' ;;\n"
-                             : fmt::format("          '1:word:({})' ;;\n", words);
+                             : base::format("          '1:word:({})' ;;\n", words);
     }
   }
-  return fmt::format(R"(#compdef varve
+  return base::format(R"(#compdef varve
 # zsh completion for varve, printed by `varve completions zsh`
 _varve() {{
   local line state
@@ -201,7 +201,7 @@ _varve() {{
 }}
 _varve "$@"
 )",
-                     verbs, cases);
+                      verbs, cases);
 }
 
 std::string fish_completion(std::span<const Format* const> formats) {
@@ -210,15 +210,15 @@ std::string fish_completion(std::span<const Format* const> formats) {
       "function __varve_is; contains -- $argv (commandline -opc)[2]; end\n"
       "complete -c varve -n __fish_use_subcommand -l version -d 'version, libraries, CPU path'\n";
   for (const Command* command : commands()) {
-    out += fmt::format("complete -c varve -f -n __fish_use_subcommand -a {} -d '{}'\n",
-                       command->name, in_fish_quotes(command->summary));
+    out += base::format("complete -c varve -f -n __fish_use_subcommand -a {} -d '{}'\n",
+                        command->name, in_fish_quotes(command->summary));
     const std::string seen = "__varve_is " + command->name;
     if (!command->actions.empty()) {
-      out += fmt::format("complete -c varve -f -n '__fish_prev_arg_in {}' -a '{}'\n", command->name,
-                         command->actions);
+      out += base::format("complete -c varve -f -n '__fish_prev_arg_in {}' -a '{}'\n",
+                          command->name, command->actions);
     }
     if (const std::string words = operand_words(*command); !words.empty()) {
-      out += fmt::format("complete -c varve -f -n '{}' -a '{}'\n", seen, words);
+      out += base::format("complete -c varve -f -n '{}' -a '{}'\n", seen, words);
     }
     for (const OfferedOptions& offered : offered_options(*command, formats)) {
       std::string condition = seen;
@@ -245,7 +245,7 @@ Result<int> run_completions(Session& session, const std::string& shell) {
     session.out().print(fish_completion(formats));
   } else {
     return session.conclude(
-        usage_error(fmt::format("completions: unknown shell '{}'; use bash, zsh or fish", shell)));
+        usage_error(base::format("completions: unknown shell '{}'; use bash, zsh or fish", shell)));
   }
   return k_done;
 }

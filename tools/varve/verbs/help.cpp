@@ -2,9 +2,7 @@
 // `varve help`: the program, a verb, the exit codes.
 #include "cli/help.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/products.hpp"
 #include "cli/session.hpp"
@@ -21,7 +19,7 @@ Result<int> run_help(Session& session, const std::string& verb) {
         program_help(formats, HelpDetail::ordinary, session.style(), session.width()));
     return k_done;
   }
-  const std::string topic = fmt::format("{}", fmt::join(operands, " "));
+  const std::string topic = base::join(operands, " ");
   if (topic == "exit-codes") {
     session.out().print(exit_code_help(session.style(), session.width()));
     return k_done;
@@ -36,7 +34,7 @@ Result<int> run_help(Session& session, const std::string& verb) {
     return k_done;
   }
   return session.conclude(
-      usage_error(fmt::format("help: unknown topic '{}'; give a command or exit-codes", topic)));
+      usage_error(base::format("help: unknown topic '{}'; give a command or exit-codes", topic)));
 }
 
 const Registration k_help({

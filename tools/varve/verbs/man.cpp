@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve man`: man pages.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <cctype>
 
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/help.hpp"
 #include "cli/products.hpp"
@@ -35,7 +35,7 @@ std::string upper(std::string text) {
 }
 
 std::string heading(const std::string& name) {
-  return fmt::format(".TH {} 1 \"\" \"varve {}\" \"varve\"\n", upper(roff(name)), version());
+  return base::format(".TH {} 1 \"\" \"varve {}\" \"varve\"\n", upper(roff(name)), version());
 }
 
 std::string roff_paragraphs(const std::string& text) {
@@ -50,7 +50,7 @@ std::string roff_paragraphs(const std::string& text) {
 }
 
 std::string tagged(const std::string& tag, const std::string& text) {
-  return fmt::format(".TP\n.B {}\n{}\n", roff(tag), roff(text));
+  return base::format(".TP\n.B {}\n{}\n", roff(tag), roff(text));
 }
 
 std::string trimmed(std::string text) {
@@ -68,7 +68,7 @@ std::string exit_status() {
 std::string examples_section(std::span<const Example> examples) {
   std::string out = examples.empty() ? "" : ".SH EXAMPLES\n";
   for (const Example& example : examples) {
-    out += fmt::format(".TP\n.B varve {}\n{}\n", roff(example.arguments), roff(example.says));
+    out += base::format(".TP\n.B varve {}\n{}\n", roff(example.arguments), roff(example.says));
   }
   return out;
 }
@@ -81,10 +81,10 @@ std::string program_man_page(std::span<const Format* const> formats) {
          roff_paragraphs(program_description() +
                          " Standard output carries data; everything else goes to standard error.");
   for (const HelpSection& section : help_sections()) {
-    out += fmt::format(".SH {}\n", upper(section.title));
+    out += base::format(".SH {}\n", upper(section.title));
     for (const Command* command : section.commands) {
-      out +=
-          fmt::format(".TP\n.BR varve\\-{} (1)\n{}\n", roff(command->name), roff(command->summary));
+      out += base::format(".TP\n.BR varve\\-{} (1)\n{}\n", roff(command->name),
+                          roff(command->summary));
     }
   }
   if (!formats.empty()) {
@@ -102,8 +102,8 @@ std::string program_man_page(std::span<const Format* const> formats) {
 std::string command_man_page(const Command& command, std::span<const Format* const> formats) {
   const std::string name = "varve-" + command.name;
   std::string out = heading(name);
-  out += fmt::format(".SH NAME\n{} \\- {}\n", roff(name), roff(command.summary));
-  out += fmt::format(".SH SYNOPSIS\n.B {}\n", roff(usage_line(command)));
+  out += base::format(".SH NAME\n{} \\- {}\n", roff(name), roff(command.summary));
+  out += base::format(".SH SYNOPSIS\n.B {}\n", roff(usage_line(command)));
   out += ".SH DESCRIPTION\n" + roff_paragraphs(full_description(command));
   for (const Operand& operand : command.operands) {
     out += tagged(operand.name, operand.help);
@@ -127,7 +127,7 @@ Result<int> run_man(Session& session, const std::string& verb) {
   VARVE_TRY(refuse_missing_command(verb));
   const Command* command = find_command(verb);
   if (command == nullptr) {
-    return session.conclude(usage_error(fmt::format("man: unknown verb '{}'", verb)));
+    return session.conclude(usage_error(base::format("man: unknown verb '{}'", verb)));
   }
   session.out().print(command_man_page(*command, formats));
   return k_done;

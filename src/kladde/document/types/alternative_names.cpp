@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "kladde/document/types/alternative_names.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <string_view>
 
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 #include "varve/kladde_codec.hpp"
 
@@ -56,12 +54,12 @@ NameWords words_of(std::string_view spelling) {
 
 void add_alternative_names(TypeTable& table, std::uint32_t variant,
                            std::span<const char* const> spellings) {
-  std::string mark = fmt::format("{}{}", k_names_mark, variant);
+  std::string mark = base::format("{}{}", k_names_mark, variant);
   bool has_words = false;
   for (const char* const spelling : spellings) {
     const NameWords words = words_of(spelling);
     has_words = has_words || !words.empty();
-    mark += fmt::format(",{}", fmt::join(words, " "));
+    mark += base::format(",{}", base::join(words, " "));
   }
   if (has_words) {
     table.push_back(Descriptors::struct_of(mark, "", {}));

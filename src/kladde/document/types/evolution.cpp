@@ -6,11 +6,11 @@
 // 2. The value is loaded as it is stored.
 // 3. It is converted by name, and then by each due step, from one heap in memory to the next.
 // 4. A writer replaces the file by the result, once. A reader keeps the result in memory.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <cerrno>
 
+#include "base/format.hpp"
 #include "io/disk_reserve.hpp"
 #include "kladde/codec/layout.hpp"
 #include "kladde/document/earlier_file.hpp"
@@ -78,12 +78,13 @@ Result<std::size_t> position_by_types(const History& history, const TypeTable& s
   }
   // Either the statement is meant for other files, or the stated type was edited since it wrote
   // this one. One reading would skip a step, and the other would repeat it.
-  return fail(ErrorCode::unsupported, "ambiguous-version",
-              fmt::format("the file has no version; its types show version {0}, but unversioned_is "
-                          "states {1}; state {0} for this file, or declare version {1} with the "
-                          "types that the file has",
-                          history.first + oldest, history.first + stated),
-              path);
+  return fail(
+      ErrorCode::unsupported, "ambiguous-version",
+      base::format("the file has no version; its types show version {0}, but unversioned_is "
+                   "states {1}; state {0} for this file, or declare version {1} with the "
+                   "types that the file has",
+                   history.first + oldest, history.first + stated),
+      path);
 }
 
 // For a file without descriptors, as a salvage may leave it. Its version is lost with them, so it
@@ -123,7 +124,7 @@ Result<EvolutionPlan> plan_evolution(Store& store, const History& history,
   if (!match) {
     match.error().path = path;
     if (history.types.size() > 1) {
-      match.error().message.insert(0, fmt::format("in version {}, ", history.first + position));
+      match.error().message.insert(0, base::format("in version {}, ", history.first + position));
     }
     return std::unexpected(std::move(match).error());
   }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Decides which steps of open_versioned() and migrate() are due. Both go by exact layouts.
-#include <fmt/format.h>
 
 #include <algorithm>
 
+#include "base/format.hpp"
 #include "base/text_coding.hpp"
 #include "kladde/document/earlier_file.hpp"
 #include "kladde/document/heap.hpp"
@@ -36,9 +36,9 @@ Result<std::size_t> position_in(const History& history, std::size_t opened,
   VARVE_ASSIGN(const std::size_t position, position_of_version(history, number, path));
   if (type_fingerprint(history.types[position].table) != found) {
     return fail(ErrorCode::unsupported, k_schema_mismatch,
-                fmt::format("the file does not have the layout declared for its version {}; add a "
-                            "step instead of changing a released type",
-                            number),
+                base::format("the file does not have the layout declared for its version {}; add a "
+                             "step instead of changing a released type",
+                             number),
                 path);
   }
   return position;
@@ -66,8 +66,8 @@ Result<HeapPointer> open_at_version(io::FileSystem& files, const std::string& pa
   if (const std::uint64_t now = version_in(schema).value_or(known); now != known) {
     return fail(
         ErrorCode::unsupported, "unknown-version",
-        fmt::format("the file has changed from version {} to {}; use a release that knows it",
-                    known, now),
+        base::format("the file has changed from version {} to {}; use a release that knows it",
+                     known, now),
         path);
   }
   return heap;
@@ -183,8 +183,8 @@ Result<HeapPointer> open_migrated_heap(io::FileSystem& files, const std::string&
   VARVE_ASSIGN(HeapPointer heap, open_heap(anchored, path, old, options));
   VARVE_ASSIGN(const TypeTable stored, heap->stored_schema());
   const std::string step =
-      fmt::format("{}migrated.{}.{}", k_mark_prefix, base::to_hex(type_fingerprint(old)),
-                  base::to_hex(type_fingerprint(table)));
+      base::format("{}migrated.{}.{}", k_mark_prefix, base::to_hex(type_fingerprint(old)),
+                   base::to_hex(type_fingerprint(table)));
   const bool recorded = std::ranges::count(stored, step, &Type::name) != 0;
   // A file that has the old names again was converted back, unless all versions share a name.
   const bool undone = has_names_of(stored, old) && old.front().name != table.front().name;

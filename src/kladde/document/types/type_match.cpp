@@ -3,8 +3,6 @@
 // for a hostile table, and reports the shortest path to a difference.
 #include "kladde/document/types/type_match.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <map>
@@ -12,6 +10,7 @@
 #include <set>
 #include <span>
 
+#include "base/format.hpp"
 #include "kladde/document/types/namesakes.hpp"
 
 namespace varve::kladde::detail {
@@ -143,19 +142,19 @@ class TypeMatcher {
   }
   void note_change(std::string_view step, std::string_view what) {
     if (match_.first_change.empty()) {
-      match_.first_change = fmt::format("{} {}", place(step), what);
+      match_.first_change = base::format("{} {}", place(step), what);
     }
   }
   std::unexpected<Error> refuse(std::string_view step, std::string_view what,
                                 std::string_view undo) const {
     return fail(ErrorCode::unsupported, "schema-mismatch",
-                fmt::format("{} {}; {}, or convert the value in a step of Migrations; if a newer "
-                            "program wrote the file, use that program",
-                            place(step), what, undo));
+                base::format("{} {}; {}, or convert the value in a step of Migrations; if a newer "
+                             "program wrote the file, use that program",
+                             place(step), what, undo));
   }
   std::string both_types(const TypePair& pair) const {
-    return fmt::format("is {} in the file, but {} in the program", in_words(stored_, pair.stored),
-                       in_words(declared_, pair.declared));
+    return base::format("is {} in the file, but {} in the program", in_words(stored_, pair.stored),
+                        in_words(declared_, pair.declared));
   }
   std::unexpected<Error> refuse_type(const TypePair& pair, std::string_view why = "") const {
     return refuse("", both_types(pair) + std::string(why), "keep its type");
@@ -165,10 +164,10 @@ class TypeMatcher {
                                           const std::vector<Named>& declared,
                                           std::string_view undo) const {
     if (std::ranges::count(declared, name, &Named::name) != 0) {
-      return refuse(name, fmt::format("is the name of more than one {}, so it is ambiguous", noun),
+      return refuse(name, base::format("is the name of more than one {}, so it is ambiguous", noun),
                     "keep each one that the file has, in its namespace, and rename a new one");
     }
-    return refuse(name, fmt::format("is in the file, but the program has no such {}", noun), undo);
+    return refuse(name, base::format("is in the file, but the program has no such {}", noun), undo);
   }
 
   Result<void> match(TypePair& pair) {

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "kladde/document/types/type_shape.hpp"
 
-#include <fmt/format.h>
-
 #include <array>
 
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 #include "kladde/payload/type_rules.hpp"
 
@@ -153,8 +152,8 @@ std::string in_words(const TypeTable& table, std::uint32_t index) {
       return std::string(primitive_name(type.primitive));
     case ValueKind::record:
       if (is_positional(type)) {
-        return fmt::format("{} of length {}", type.name == "Array" ? "an array" : "a tuple",
-                           type.fields.size());
+        return base::format("{} of length {}", type.name == "Array" ? "an array" : "a tuple",
+                            type.fields.size());
       }
       if (fixed_length_of(table, index)) {
         return type.name;

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "kladde/document/types/versions.hpp"
 
-#include <fmt/format.h>
-
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 
 namespace varve::kladde::detail {
@@ -20,7 +19,7 @@ TypeTable with_mark(TypeTable table, std::string_view name) {
 
 TypeTable versioned_schema(const History& history, std::size_t position) {
   return with_mark(history.types[position].table,
-                   fmt::format("{}{}", k_version_mark, history.first + position));
+                   base::format("{}{}", k_version_mark, history.first + position));
 }
 
 std::optional<std::uint64_t> version_in(const TypeTable& stored) {
@@ -36,14 +35,14 @@ std::optional<std::uint64_t> version_in(const TypeTable& stored) {
 Result<std::size_t> position_of_version(const History& history, std::uint64_t version,
                                         const std::string& path) {
   if (version < history.first || version - history.first >= history.types.size()) {
-    const std::string known =
-        history.steps.empty()
-            ? fmt::format("only version {}", history.first)
-            : fmt::format("versions {} to {}", history.first, history.first + history.steps.size());
+    const std::string known = history.steps.empty()
+                                  ? base::format("only version {}", history.first)
+                                  : base::format("versions {} to {}", history.first,
+                                                 history.first + history.steps.size());
     return fail(ErrorCode::unsupported, "unknown-version",
-                fmt::format("the file has version {}, but this program knows {}; use a release "
-                            "that knows it",
-                            version, known),
+                base::format("the file has version {}, but this program knows {}; use a release "
+                             "that knows it",
+                             version, known),
                 path);
   }
   return version - history.first;

@@ -2,10 +2,9 @@
 // `varve export`: the log or the state in a form that other programs read.
 #include "exports/export.hpp"
 
-#include <fmt/format.h>
-
 #include <optional>
 
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "exports/dataset/directory.hpp"
@@ -91,24 +90,24 @@ int conclude_export(Session& session, const exports::ExportOptions& options,
   if (options.partition_by) {
     session.message("added " + rows + " to " + options.output);
     if (options.apply_deletes) {
-      session.message(fmt::format("removed {} from {}",
-                                  terminal::counted(report.deleted_rows, "deleted row"),
-                                  terminal::counted(report.rewritten_files, "file")));
+      session.message(base::format("removed {} from {}",
+                                   terminal::counted(report.deleted_rows, "deleted row"),
+                                   terminal::counted(report.rewritten_files, "file")));
     }
     if (report.hidden_rows + report.returned_rows != 0) {
-      session.message(fmt::format("hid {} and brought back {}",
-                                  terminal::counted(report.hidden_rows, "row"),
-                                  terminal::counted(report.returned_rows, "row")));
+      session.message(base::format("hid {} and brought back {}",
+                                   terminal::counted(report.hidden_rows, "row"),
+                                   terminal::counted(report.returned_rows, "row")));
     }
     if (!report.hidden_dir.empty()) {
-      session.message(fmt::format(
+      session.message(base::format(
           "the records of hidden accounts are kept in {}; back it up, but do not publish it{}",
           report.hidden_dir,
           options.hidden_dir.empty() ? " (--hidden-dir names another place)" : ""));
     }
   } else if (report.form == "clickhouse") {
-    session.message(fmt::format("sent {} rows to {} (requests: {})", report.rows, options.table,
-                                report.requests));
+    session.message(base::format("sent {} rows to {} (requests: {})", report.rows, options.table,
+                                 report.requests));
   }
   if (report.earlier_damage) {
     session.message(

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/export/export_follow.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <thread>
 
+#include "base/format.hpp"
 #include "base/interrupt.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
@@ -91,8 +90,8 @@ class DatabaseService final : public database::DatabaseObserver {
     } else if (counters.transactions > transactions_before_) {
       transactions_before_ = INT64_MAX;
       if (!session_.has("idle-exit")) {
-        say(fmt::format("the database is at seq {}; following the archive",
-                        counters.last_seq.load()));
+        say(base::format("the database is at seq {}; following the archive",
+                         counters.last_seq.load()));
       }
     }
     const auto now = std::chrono::steady_clock::now();
@@ -126,8 +125,8 @@ Result<database::DatabaseOptions> database_options(const Arguments& arguments) {
   for (const auto& [name, values] : arguments.options) {
     if (!lists_word(k_database_options, name)) {
       return usage_error(
-          fmt::format("--{} does not apply to --follow{}", name,
-                      name == "active-only" ? "; read the views, such as active_posts" : ""));
+          base::format("--{} does not apply to --follow{}", name,
+                       name == "active-only" ? "; read the views, such as active_posts" : ""));
     }
   }
   VARVE_ASSIGN(database::DatabaseOptions options, table_options(arguments));
@@ -205,17 +204,17 @@ void add_database_metrics(const Session& session, const DatabaseCounters& counte
 std::string database_summary(const DatabaseCounters& counters) {
   std::string rejected;
   if (counters.still_rejected() != 0) {
-    rejected = fmt::format(", less {} rejected", counters.still_rejected());
+    rejected = base::format(", less {} rejected", counters.still_rejected());
   }
   if (counters.waiting != 0) {
-    rejected += fmt::format(
+    rejected += base::format(
         ", of which {} in varve_waiting for a parent",
-        counters.waiting == 1 ? "1 waits" : fmt::format("{} wait", counters.waiting.load()));
+        counters.waiting == 1 ? "1 waits" : base::format("{} wait", counters.waiting.load()));
   }
-  return fmt::format("loaded {} and applied {}{}; the database is at seq {}",
-                     DatabaseService::count(counters.loaded, "row"),
-                     DatabaseService::count(counters.changes, "change"), rejected,
-                     counters.last_seq.load());
+  return base::format("loaded {} and applied {}{}; the database is at seq {}",
+                      DatabaseService::count(counters.loaded, "row"),
+                      DatabaseService::count(counters.changes, "change"), rejected,
+                      counters.last_seq.load());
 }
 
 Result<int> follow_into_database(Session& session, const std::string& path) {

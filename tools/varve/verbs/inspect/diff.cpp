@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve diff`: what two stores of one format have that the other has not, in log and state.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
 #include "base/cores.hpp"
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "io/read_meter.hpp"
 #include "model/descriptor.hpp"
@@ -36,12 +36,12 @@ store::DiffHandler begin_face(Session& session, const char* name) {
   }
   return [&session, name](bool in_a, std::string_view line) {
     if (session.json()) {
-      return session.out().write(fmt::format(
+      return session.out().write(base::format(
           "{{\"schema\":\"varve.diff/1\",\"face\":\"{}\",\"only_in\":\"{}\",\"row\":{}}}\n", name,
           in_a ? "a" : "b", line));
     }
     const terminal::Style& style = session.style();
-    const std::string text = fmt::format("{} {}", in_a ? '-' : '+', line);
+    const std::string text = base::format("{} {}", in_a ? '-' : '+', line);
     return session.out().write((in_a ? style.red(text) : style.green(text)) + '\n');
   };
 }
@@ -208,9 +208,9 @@ Result<void> compare_values(Session& session, const Target& a, const Target& b) 
 }
 
 std::string face_text(const char* face, const store::DiffSummary& counts) {
-  return fmt::format("{}: {} the same, {} only in A, {} only in B\n", face,
-                     counted(counts.same, "row"), terminal::grouped(counts.only_a),
-                     terminal::grouped(counts.only_b));
+  return base::format("{}: {} the same, {} only in A, {} only in B\n", face,
+                      counted(counts.same, "row"), terminal::grouped(counts.only_a),
+                      terminal::grouped(counts.only_b));
 }
 
 void print_findings(Session& session, const std::string& store, std::size_t limit,
@@ -228,8 +228,8 @@ Result<int> diff(Session& session, const std::string& path_a) {
   VARVE_ASSIGN(const Target b, locate_target(session, session.arguments().operands[1]));
   if (a.format->name() != b.format->name()) {
     return fail(ErrorCode::invalid_argument, "format",
-                fmt::format("the stores have different formats: {} and {}", a.format->name(),
-                            b.format->name()));
+                base::format("the stores have different formats: {} and {}", a.format->name(),
+                             b.format->name()));
   }
   if (session.has("content") && session.arguments().value("only") == "log") {
     return usage_error("--content compares only the states; omit --only log");

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve explain`: every byte, field by field.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/text_coding.hpp"
 #include "cli/exit_codes.hpp"
 #include "encoders/report_json.hpp"
@@ -82,7 +82,7 @@ class TextRows final : public ExplainSink {
     const std::string indent(std::min(row.depth, 12U) * 2, ' ');
     const std::string name = indent + printable(row.field);
     std::string text =
-        line(fmt::format("{:>10} {:>9}", row.offset, row.length), coloured(row, raw_text(row)),
+        line(base::format("{:>10} {:>9}", row.offset, row.length), coloured(row, raw_text(row)),
              check_text(row.check), row.container ? style.bold(name) : coloured(row, name),
              printable(row.value), printable(row.meaning));
     for (const ByteMark& mark : row.marks) {
@@ -100,7 +100,7 @@ class TextRows final : public ExplainSink {
     field = padded(std::move(check), 6) + padded(std::move(field), 26);
     value = padded(std::move(value), 22);
     if (width_ == terminal::k_pipe_width) {
-      std::string text = fmt::format("{}  {}  {}  {}  {}", place, raw, field, value, meaning);
+      std::string text = base::format("{}  {}  {}  {}  {}", place, raw, field, value, meaning);
       return text.erase(text.find_last_not_of(' ') + 1) + '\n';
     }
     terminal::Table table(5);
@@ -161,8 +161,8 @@ class TextRows final : public ExplainSink {
         says = "stale: " + printable(mark.text);
         break;
     }
-    return session_.style().dim(line(fmt::format("{:>10} {:>9}", mark.offset, mark.length), "~", "",
-                                     indent + says, "", ""));
+    return session_.style().dim(line(base::format("{:>10} {:>9}", mark.offset, mark.length), "~",
+                                     "", indent + says, "", ""));
   }
 
   void begin_file(const std::string& file) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve info`: one screen about a store.
-#include <fmt/format.h>
 
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
 #include "encoders/report_json.hpp"
@@ -20,7 +20,7 @@ constexpr std::size_t k_most_detail_lines = 30;  // one screen
 
 std::string range_of(const std::optional<std::uint64_t>& first,
                      const std::optional<std::uint64_t>& last) {
-  return first && last ? fmt::format("{} to {}", *first, *last) : std::string();
+  return first && last ? base::format("{} to {}", *first, *last) : std::string();
 }
 
 // Nested members as dotted names; lists are counted, not printed.
@@ -107,8 +107,8 @@ void add_recording(Table& table, const Json& detail) {
   }
   for (const Json& one : elements_of(detail, "incomplete_accounts")) {
     add("incomplete",
-        fmt::format("{}: its resync at seq {} may be unfinished", printable_value(*one.find("did")),
-                    printable_value(*one.find("sync_seq"))));
+        base::format("{}: its resync at seq {} may be unfinished",
+                     printable_value(*one.find("did")), printable_value(*one.find("sync_seq"))));
   }
   for (const Json& one : elements_of(detail, "refetch")) {
     add("incomplete",
@@ -120,14 +120,14 @@ void add_recording(Table& table, const Json& detail) {
         "`record` has not finished its backfill, which ends at the server's seq " + seq->text());
   }
   for (const Json& range : elements_of(detail, "sources")) {
-    add("source", fmt::format("seq {} to {} from {}", printable_value(*range.find("first_seq")),
-                              printable_value(*range.find("last_seq")),
-                              printable_value(*range.find("source"))));
+    add("source", base::format("seq {} to {} from {}", printable_value(*range.find("first_seq")),
+                               printable_value(*range.find("last_seq")),
+                               printable_value(*range.find("source"))));
   }
 }
 
 std::string title_of(const StoreInfo& info) {
-  std::string title = fmt::format("{} version {}", info.format, info.version);
+  std::string title = base::format("{} version {}", info.format, info.version);
   if (const Json* const version = info.detail.find("document_version")) {
     title += ", document version " + (version->is_null() ? "unknown" : version->text());
   }
@@ -146,8 +146,8 @@ std::string info_text(const StoreInfo& info, const Session& session) {
         {name, count ? terminal::grouped(*count) : "unknown without a full scan (varve verify)"});
   };
   add("path", terminal::printable(info.path));
-  add("size", fmt::format("{} bytes ({} allocated)", terminal::grouped(info.bytes),
-                          terminal::grouped(info.bytes_allocated)));
+  add("size", base::format("{} bytes ({} allocated)", terminal::grouped(info.bytes),
+                           terminal::grouped(info.bytes_allocated)));
   add("segments", terminal::grouped(info.segments));
   add_count("units", info.units);
   add_count("records", info.records);
@@ -157,7 +157,7 @@ std::string info_text(const StoreInfo& info, const Session& session) {
         terminal::rfc3339(*info.first_time_us) + " to " + terminal::rfc3339(*info.last_time_us));
   }
   if (info.compression_ratio) {
-    add("compression", fmt::format("{:.2f} to 1", *info.compression_ratio));
+    add("compression", base::format("{:.2f} to 1", *info.compression_ratio));
   }
   if (info.sealed) {
     add("sealed", *info.sealed ? "yes" : "no");
@@ -182,8 +182,8 @@ std::string info_text(const StoreInfo& info, const Session& session) {
     out += '\n' + detail.text(session.width(), 2);
   }
   if (lines > k_most_detail_lines) {
-    out += fmt::format("  and {} more fields; --json prints all of them\n",
-                       lines - k_most_detail_lines);
+    out += base::format("  and {} more fields; --json prints all of them\n",
+                        lines - k_most_detail_lines);
   }
   return out;
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve map`: the store as a picture.
-#include <fmt/format.h>
 
 #include <algorithm>
 
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
 #include "io/read_meter.hpp"
@@ -91,16 +91,16 @@ std::string kinds_text(const MapFile& file) {
   std::string out;
   for (const auto& [kind, count] : kinds) {
     out +=
-        fmt::format("{}{} {}", out.empty() ? "" : ", ", terminal::grouped(count), printable(kind));
+        base::format("{}{} {}", out.empty() ? "" : ", ", terminal::grouped(count), printable(kind));
   }
-  return hurt == 0 ? out : fmt::format("{}; {} damaged", out, terminal::grouped(hurt));
+  return hurt == 0 ? out : base::format("{}; {} damaged", out, terminal::grouped(hurt));
 }
 
 std::string picture_text(const Session& session, const StoreMapPicture& picture) {
   const terminal::Style& style = session.style();
   std::string out =
-      fmt::format("{}  {}  ({})\n", style.of(picture.verdict, to_text(picture.verdict)),
-                  style.bold(printable(picture.path)), picture.format);
+      base::format("{}  {}  ({})\n", style.of(picture.verdict, to_text(picture.verdict)),
+                   style.bold(printable(picture.path)), picture.format);
   const std::size_t width = std::max(k_narrowest, session.width() - 4);
   const auto message_of = [&](const Finding& finding) {
     return printable(
@@ -110,27 +110,27 @@ std::string picture_text(const Session& session, const StoreMapPicture& picture)
     if (file.units.empty()) {
       continue;
     }
-    out +=
-        fmt::format("\n{}  {}: {}\n  {}\n", printable(file.name.empty() ? picture.path : file.name),
-                    counted(file.bytes, "byte"), kinds_text(file), bar(style, file, width));
+    out += base::format("\n{}  {}: {}\n  {}\n",
+                        printable(file.name.empty() ? picture.path : file.name),
+                        counted(file.bytes, "byte"), kinds_text(file), bar(style, file, width));
     for (const MapUnit& unit : file.units) {
       for (const Finding& finding : unit.findings) {
         if (finding.severity != Severity::note) {
-          out += fmt::format("  {} @{} {}: {}\n",
-                             style.of(finding.severity, to_text(finding.severity)), finding.offset,
-                             printable(finding.code), message_of(finding));
+          out += base::format("  {} @{} {}: {}\n",
+                              style.of(finding.severity, to_text(finding.severity)), finding.offset,
+                              printable(finding.code), message_of(finding));
         }
       }
     }
   }
   for (const Finding& finding : picture.elsewhere) {
     if (finding.severity != Severity::note) {
-      out += fmt::format("\n{} {}: {}\n", style.of(finding.severity, to_text(finding.severity)),
-                         printable(finding.code), message_of(finding));
+      out += base::format("\n{} {}: {}\n", style.of(finding.severity, to_text(finding.severity)),
+                          printable(finding.code), message_of(finding));
     }
   }
-  return out + fmt::format("\n{} verified  {} unchecked  {} warning  {} damaged\n",
-                           style.green("█"), style.dim("·"), style.yellow("▒"), style.red("!"));
+  return out + base::format("\n{} verified  {} unchecked  {} warning  {} damaged\n",
+                            style.green("█"), style.dim("·"), style.yellow("▒"), style.red("!"));
 }
 
 Result<StoreMapPicture> picture_of(Session& session, const Target& target) {

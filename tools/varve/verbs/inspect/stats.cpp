@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve stats`: distributions.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>
 
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
 #include "encoders/report_json.hpp"
@@ -61,14 +61,14 @@ std::string categories_text(const Session& session, const Distribution& distribu
       continue;
     }
     table.add({terminal::printable(category.name), grouped(category.count),
-               fmt::format("{:.1f} %", total == 0 ? 0.0
-                                                  : static_cast<double>(category.count) * 100 /
-                                                        static_cast<double>(total)),
+               base::format("{:.1f} %", total == 0 ? 0.0
+                                                   : static_cast<double>(category.count) * 100 /
+                                                         static_cast<double>(total)),
                any_bytes ? terminal::human_bytes(static_cast<double>(category.bytes)) : "",
                session.style().cyan(share_bar(category.count, most))});
   }
   if (shown > k_most_categories) {
-    table.add({fmt::format("({} more)", shown - k_most_categories), grouped(rest.count), "",
+    table.add({base::format("({} more)", shown - k_most_categories), grouped(rest.count), "",
                any_bytes ? terminal::human_bytes(static_cast<double>(rest.bytes)) : "", ""});
   }
   return table.text(session.width(), 2);
@@ -79,7 +79,7 @@ std::string numeric_text(const Session& session, const Distribution& distributio
   if (distribution.count == 0) {
     return "  none\n";
   }
-  std::string out = fmt::format(
+  std::string out = base::format(
       "  {}, sum {}; minimum {}, median {}, 90 % {}, 99 % {}, maximum {}\n",
       terminal::counted(distribution.count, "value"), grouped(distribution.sum),
       grouped(distribution.minimum), grouped(distribution.p50), grouped(distribution.p90),
@@ -104,7 +104,7 @@ std::string stats_text(const Session& session, const StatsReport& report) {
   for (const Distribution& distribution : report.distributions) {
     out += out.empty() ? "" : "\n";
     out += session.style().bold(terminal::printable(distribution_title(distribution.name)));
-    out += distribution.unit.empty() ? "\n" : fmt::format(" ({})\n", distribution.unit);
+    out += distribution.unit.empty() ? "\n" : base::format(" ({})\n", distribution.unit);
     out += distribution.categories.empty() ? numeric_text(session, distribution)
                                            : categories_text(session, distribution);
   }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve verify`: checks every byte that a checksum or a rule covers.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <chrono>
 #include <optional>
 
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
 #include "cli/store_entries.hpp"
@@ -144,8 +144,8 @@ int write_receipt(Session& session, const VerifyReport& report) {
     return written.error().exit_code;
   }
   if (!session.has("quiet")) {
-    session.message(fmt::format("wrote the receipt {}: {}", path,
-                                terminal::counted(receipt.parts.size(), "part")));
+    session.message(base::format("wrote the receipt {}: {}", path,
+                                 terminal::counted(receipt.parts.size(), "part")));
   }
   return k_done;
 }

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/inspect/verify_backups.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
@@ -11,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
@@ -117,8 +116,9 @@ Result<void> require_intact_backup(Session& session, const std::string& place) {
   VARVE_ASSIGN(const VerifyReport report, view->verify(request, findings));
   if (!store::is_good_backup(report.verdict, findings)) {
     return fail(ErrorCode::damaged, "backup-unverified",
-                report.verdict <= Verdict::torn ? "it lacks records"
-                                                : fmt::format("it is {}", to_text(report.verdict)));
+                report.verdict <= Verdict::torn
+                    ? "it lacks records"
+                    : base::format("it is {}", to_text(report.verdict)));
   }
   // Such a backup is a valid store, but a restore accepts no difference from the catalogue.
   if (std::ranges::any_of(findings.findings(),
@@ -133,9 +133,9 @@ Result<void> require_intact_backup(Session& session, const std::string& place) {
 BackupProblem unexplained_loss(const store::SeriesEntry& backup, const std::string& reason,
                                const std::string& repair) {
   return {"unexplained_loss",
-          fmt::format("{} is kept, because it {}; to accept that, rename or delete it; otherwise "
-                      "run `{}`, follow its advice, and take the next backup",
-                      backup.name, reason, repair)};
+          base::format("{} is kept, because it {}; to accept that, rename or delete it; otherwise "
+                       "run `{}`, follow its advice, and take the next backup",
+                       backup.name, reason, repair)};
 }
 
 // For the store of which `place` is a backup. An old or unreadable catalogue does not name it.
@@ -174,7 +174,7 @@ std::vector<BackupProblem> problems_of(Session& session, const std::string& plac
   if (const Result<void> intact = require_intact_backup(session, place); !intact || !age_s) {
     problems.push_back(
         {"unverified",
-         fmt::format(
+         base::format(
              "it does not verify ({}); take a new one, after `{}` if the store itself is damaged",
              intact ? "its catalogue cannot be read" : intact.error().text(),
              repair_command_for(session.context().files, place))});
@@ -249,8 +249,8 @@ Result<BackupsChecked> check_backups(Session& session, const std::string& direct
     }
     if (!problems.empty() || !session.has("quiet")) {
       out.text +=
-          fmt::format("{}: {}{}\n", terminal::printable(place), problems.empty() ? "ok" : "failed",
-                      age_s >= 0.0 ? ", " + terminal::human_seconds(*age_s) + " old" : "");
+          base::format("{}: {}{}\n", terminal::printable(place), problems.empty() ? "ok" : "failed",
+                       age_s >= 0.0 ? ", " + terminal::human_seconds(*age_s) + " old" : "");
     }
     Json listed = Json::array();
     for (const BackupProblem& problem : problems) {

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/inspect/verify_text.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <map>
 
+#include "base/format.hpp"
 #include "base/shell_word.hpp"
 #include "cli/store_entries.hpp"
 #include "encoders/report_json.hpp"
@@ -43,7 +42,7 @@ std::string verdict_line(const Session& session, const VerifyReport& report, boo
       says = "this build cannot determine whether the store is intact";
       break;
   }
-  return fmt::format(
+  return base::format(
       "{}  {}  ({} version {}): {}\n", session.style().of(report.verdict, to_text(report.verdict)),
       session.style().bold(printable(report.path)), report.format, report.version, says);
 }
@@ -94,24 +93,24 @@ std::string unknown_ranges_text(const VerifyReport& report, const FindingList& f
                            : is_one && lengths.size() == 1
                                ? " of " + counted(bytes, "byte")
                                : " among " + counted(bytes, "damaged byte");
-  return fmt::format("\"{} unknown\" means {}{}, which may have held any number of records.\n",
-                     grouped(report.unknown_records),
-                     is_one ? "a range" : counted(report.unknown_records, "range"), size);
+  return base::format("\"{} unknown\" means {}{}, which may have held any number of records.\n",
+                      grouped(report.unknown_records),
+                      is_one ? "a range" : counted(report.unknown_records, "range"), size);
 }
 
 std::string counts_text(const VerifyReport& report, bool quick, double elapsed_s) {
   const Counts& counts = report.counts;
   std::string out =
-      fmt::format("checked {} in {}, {}, {}; {}: {} {}, {} lost", counted(counts.bytes, "byte"),
-                  counted(counts.files, "file"), counted(counts.segments, "segment"),
-                  counted(counts.units, "unit"), counted(counts.records, "record"),
-                  grouped(report.intact_records), quick ? "not fully checked (--quick)" : "intact",
-                  grouped(report.lost_records));
+      base::format("checked {} in {}, {}, {}; {}: {} {}, {} lost", counted(counts.bytes, "byte"),
+                   counted(counts.files, "file"), counted(counts.segments, "segment"),
+                   counted(counts.units, "unit"), counted(counts.records, "record"),
+                   grouped(report.intact_records), quick ? "not fully checked (--quick)" : "intact",
+                   grouped(report.lost_records));
   if (report.unknown_records != 0) {
-    out += fmt::format(", {} unknown", grouped(report.unknown_records));
+    out += base::format(", {} unknown", grouped(report.unknown_records));
   }
-  out += fmt::format("; {}, {}/s\n", terminal::human_seconds(elapsed_s),
-                     terminal::human_bytes(static_cast<double>(counts.bytes) / elapsed_s));
+  out += base::format("; {}, {}/s\n", terminal::human_seconds(elapsed_s),
+                      terminal::human_bytes(static_cast<double>(counts.bytes) / elapsed_s));
   return out;
 }
 
@@ -123,12 +122,12 @@ std::string segments_text(const Session& session, const VerifyReport& report) {
       ++clean;
     } else {
       out +=
-          fmt::format("  {}  {}\n", session.style().of(segment.verdict, to_text(segment.verdict)),
-                      printable(segment.name));
+          base::format("  {}  {}\n", session.style().of(segment.verdict, to_text(segment.verdict)),
+                       printable(segment.name));
     }
   }
   return out.empty() ? out
-                     : fmt::format("segments with problems ({} clean):\n", grouped(clean)) + out;
+                     : base::format("segments with problems ({} clean):\n", grouped(clean)) + out;
 }
 
 // `explain` takes places that are there: a finding may be about a file that is missing or ends.
@@ -141,7 +140,7 @@ std::string place_to_explain(const Session& session, const VerifyReport& report,
       return {};
     }
   }
-  return ' ' + shell_word(fmt::format("{}@{}", finding.file, finding.offset));
+  return ' ' + shell_word(base::format("{}@{}", finding.file, finding.offset));
 }
 
 bool has_finding(const FindingList& findings, std::string_view code) {
@@ -173,16 +172,16 @@ std::string steps_text(const std::vector<Step>& steps, std::size_t width) {
   });
   std::string out;
   for (const Step& step : steps) {
-    out += side_by_side ? fmt::format("  {:{}}  # {}\n", step.command, widest, step.says)
-                        : fmt::format("  # {}\n  {}\n", step.says, step.command);
+    out += side_by_side ? base::format("  {:{}}  # {}\n", step.command, widest, step.says)
+                        : base::format("  # {}\n  {}\n", step.says, step.command);
   }
   return out;
 }
 
 Step step_on(const Session& session, const char* verb, const std::string& store,
              const std::string& more, const char* says) {
-  return {fmt::format("varve {}{} {}{}", verb, carried_options(session, *find_command(verb)),
-                      shell_word(store), more),
+  return {base::format("varve {}{} {}{}", verb, carried_options(session, *find_command(verb)),
+                       shell_word(store), more),
           says};
 }
 
@@ -251,7 +250,7 @@ std::string receipt_text(const VerifyReport& report) {
   if (use.parts == 0 && use.reasons.empty()) {
     return {};
   }
-  std::string out = fmt::format(
+  std::string out = base::format(
       "receipt: skipped {} in {} of {}; checked {}\nbit rot in the skipped bytes is not "
       "detected\n",
       counted(use.bytes_taken, "byte"), grouped(use.parts_taken), counted(use.parts, "part"),
@@ -290,8 +289,8 @@ std::string shell_word(const std::string& text) {
 }
 
 std::string place_of(const Finding& finding) {
-  return finding.file.empty() ? fmt::format("byte {}", finding.offset)
-                              : fmt::format("{} at byte {}", finding.file, finding.offset);
+  return finding.file.empty() ? base::format("byte {}", finding.offset)
+                              : base::format("{} at byte {}", finding.file, finding.offset);
 }
 
 std::string disagreement_of(const Finding& finding) {
@@ -299,11 +298,11 @@ std::string disagreement_of(const Finding& finding) {
     return {};
   }
   if (!finding.expected.present()) {
-    return fmt::format("found {}", to_text(finding.actual));
+    return base::format("found {}", to_text(finding.actual));
   }
-  return finding.actual.present() ? fmt::format("expected {}, found {}", to_text(finding.expected),
-                                                to_text(finding.actual))
-                                  : fmt::format("expected {}", to_text(finding.expected));
+  return finding.actual.present() ? base::format("expected {}, found {}", to_text(finding.expected),
+                                                 to_text(finding.actual))
+                                  : base::format("expected {}", to_text(finding.expected));
 }
 
 std::string verify_text(const Session& session, const Format& format, const VerifyReport& report,

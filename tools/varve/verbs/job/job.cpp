@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve job`: serve, add, list, retry and cancel the jobs of a job store.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
@@ -8,6 +7,7 @@
 #include <optional>
 #include <ranges>
 
+#include "base/format.hpp"
 #include "base/json/json_path.hpp"
 #include "cli/exit_codes.hpp"
 #include "io/text/text_file.hpp"
@@ -65,7 +65,7 @@ std::string job_option_help(const Option& option, std::string_view action) {
   for (const auto part : std::views::split(option.help, std::string_view("; "))) {
     const std::string clause(part.begin(), part.end());
     const std::size_t colon = clause.find(": ");
-    if ((' ' + clause.substr(0, colon) + ',').contains(fmt::format(" {},", action))) {
+    if ((' ' + clause.substr(0, colon) + ',').contains(base::format(" {},", action))) {
       return clause.substr(colon + 2);
     }
   }
@@ -87,7 +87,7 @@ std::string job_description() {
       "process's socket, and exits with code 75 if there is none. The actions that only print take "
       "no lock.";
   for (const JobUsage& usage : k_job_usages) {
-    out += fmt::format("\n\n`{}` {}", usage.action, usage.description);
+    out += base::format("\n\n`{}` {}", usage.action, usage.description);
   }
   return out;
 }
@@ -95,8 +95,8 @@ std::string job_description() {
 Command job_action_help(const Command& verb, std::string_view action) {
   const JobUsage& usage = *std::ranges::find(k_job_usages, action, &JobUsage::action);
   Command out = verb;
-  out.name = fmt::format("job {}", action);
-  out.description = fmt::format(
+  out.name = base::format("job {}", action);
+  out.description = base::format(
       "`{}` {} `varve job --help-all` also lists the format's options, such as its budgets.",
       out.name, usage.description);
   out.operands = {{"STORE"}};
@@ -124,7 +124,7 @@ Result<void> check_job_usage(const Session& session) {
   const std::string& action = operands.front();
   const auto usage = std::ranges::find(k_job_usages, action, &JobUsage::action);
   if (usage == k_job_usages.end()) {
-    return job_usage_error(fmt::format("'{}' is not one of {}", action, job_action_names(", ")));
+    return job_usage_error(base::format("'{}' is not one of {}", action, job_action_names(", ")));
   }
   bool has_filter = lists_word("retry cancel release", action) && session.has("held");
   for (const char* name : {"state", "queue", "worker", "error"}) {
@@ -132,7 +132,7 @@ Result<void> check_job_usage(const Session& session) {
       has_filter = true;
       // An unset shell variable must not select every job.
       if (session.arguments().value(name).empty()) {
-        return job_usage_error(fmt::format("--{} is empty", name));
+        return job_usage_error(base::format("--{} is empty", name));
       }
     }
   }
@@ -148,14 +148,14 @@ Result<void> check_job_usage(const Session& session) {
   const bool has_operand = operands.size() > 2 && !operands[2].empty();
   if (!has_filter && action != "policy" && usage->operand.empty() == has_operand) {
     return job_usage_error(has_operand ? "job " + action + " takes no ID"
-                                       : fmt::format("{} is missing", usage->operand));
+                                       : base::format("{} is missing", usage->operand));
   }
   for (const Option& option : session.command().options) {
     if (session.has(option.name) && job_option_help(option, action).empty()) {
       if (option.value_name == "DURATION") {  // as in every verb, a malformed value comes first
         VARVE_TRY(parse_duration(option.name, session.arguments().value(option.name)));
       }
-      return job_usage_error(fmt::format("--{} does not apply to job {}", option.name, action));
+      return job_usage_error(base::format("--{} does not apply to job {}", option.name, action));
     }
   }
   if (action == "add" && !session.has("worker")) {
@@ -337,7 +337,7 @@ Result<int> perform_job_action(Session& session, const std::string& path) {
   } else {
     const std::string& id = *done.detail.find("job_id")->as_text();
     const std::string& state = *done.detail.find("state")->as_text();
-    session.out().print(action == "add" ? id + '\n' : fmt::format("{} {}\n", id, state));
+    session.out().print(action == "add" ? id + '\n' : base::format("{} {}\n", id, state));
   }
   return k_done;
 }

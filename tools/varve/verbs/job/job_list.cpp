@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve job list`, `show` and `schedules`.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <ranges>
 
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "cli/exit_codes.hpp"
 #include "terminal/fitted_rows.hpp"
@@ -175,8 +175,8 @@ std::string attempt_lines(const model::JobFailure& failure) {
     const std::string outcome = !one->has_ended      ? "running"
                                 : one->error.empty() ? "completed"
                                                      : one->error.substr(0, one->error.find('\n'));
-    out += terminal::printable(fmt::format("  attempt {} at {} on {}: {}", one->attempt,
-                                           job_time(one->started_at), one->worker, outcome)) +
+    out += terminal::printable(base::format("  attempt {} at {} on {}: {}", one->attempt,
+                                            job_time(one->started_at), one->worker, outcome)) +
            '\n';
     if (!one->traceback.empty() && one->traceback != *shown) {
       shown = &one->traceback;
@@ -238,9 +238,9 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
   if (!job.failure.message.empty()) {
     table.add({"error", terminal::printable(job.failure.message)});
   }
-  return fmt::format("{}  {}, attempt {} of {}\n{}{}{}", job.id, job.state, job.attempt,
-                     job.max_attempts, table.text(width, 2), indented_lines(job.failure.traceback),
-                     attempt_lines(job.failure));
+  return base::format("{}  {}, attempt {} of {}\n{}{}{}", job.id, job.state, job.attempt,
+                      job.max_attempts, table.text(width, 2), indented_lines(job.failure.traceback),
+                      attempt_lines(job.failure));
 }
 
 // Scripts rely on the first six columns.

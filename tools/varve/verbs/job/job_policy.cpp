@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve job policy`, `pause` and `resume`.
-#include <fmt/format.h>
 
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 #include "cli/exit_codes.hpp"
 #include "terminal/table.hpp"
@@ -40,7 +40,7 @@ Result<Json> policy_changes(const Arguments& arguments) {
     const auto priority = base::whole_number<int>(text);
     if (!priority) {
       return fail(ErrorCode::invalid_argument, "priority",
-                  fmt::format("--priority '{}': expected an integer, such as 10 or -1", text));
+                  base::format("--priority '{}': expected an integer, such as 10 or -1", text));
     }
     out.set("priority", *priority);
   }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve job serve`: its options, messages, metrics and notifications for systemd.
-#include <fmt/format.h>
 #include <poll.h>
 #include <unistd.h>
 
@@ -10,6 +9,7 @@
 #include <ranges>
 #include <thread>
 
+#include "base/format.hpp"
 #include "base/mutex.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
@@ -188,8 +188,8 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
       }
       print_write_report(session, target, report);
     } else {
-      session.out().print(fmt::format("serving {} on {}\n", terminal::printable(target.path),
-                                      terminal::printable(socket_path)));
+      session.out().print(base::format("serving {} on {}\n", terminal::printable(target.path),
+                                       terminal::printable(socket_path)));
     }
     session.out().flush();
   };

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/lines/feed.hpp"
 
-#include <fmt/format.h>
 #include <simdjson.h>
 
 #include <algorithm>
 #include <new>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/json/json_parsed.hpp"
 #include "base/reasons.hpp"
 #include "cli/interrupt.hpp"
@@ -49,8 +49,8 @@ std::unexpected<Error> Feed::out_of_memory() {
 void Feed::warn(const Origin& origin, const char* warning, const char* outcome) {
   if (warning != nullptr && warned_.insert(warning).second) {
     progress_.finish();
-    session_.warn_once(fmt::format("{}: {}: {}; this and later such records are {}",
-                                   origin.input_name(), origin.place.text(), warning, outcome));
+    session_.warn_once(base::format("{}: {}: {}; this and later such records are {}",
+                                    origin.input_name(), origin.place.text(), warning, outcome));
   }
 }
 
@@ -217,15 +217,15 @@ Result<void> Feed::read(const std::string& path) {
   if (settings_.offers_set_aside && error.reason == "encoding") {
     could_set_aside_ = settings_.set_aside == nullptr;
     if (!could_set_aside_) {
-      session_.warn_once(fmt::format("{}: {}: {}; the rest of this input is skipped",
-                                     next_.input_name(), next_.place.text(), error.message));
+      session_.warn_once(base::format("{}: {}: {}; the rest of this input is skipped",
+                                      next_.input_name(), next_.place.text(), error.message));
       VARVE_TRY(settings_.set_aside->add(path, next_.place, error, ""));
       return appender_.end_of_input();
     }
   }
   if (error.code == ErrorCode::invalid_argument || error.code == ErrorCode::limit) {
     error.path = next_.input_name();
-    error.message = fmt::format(
+    error.message = base::format(
         "{}: {}{}", next_.place.text(), error.message.empty() ? error.reason : error.message,
         error.reason == reasons::k_line_length ? "; --max-memory raises it" : "");
   }

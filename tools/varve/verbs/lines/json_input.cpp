@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/lines/json_input.hpp"
 
-#include <fmt/format.h>
 #include <sys/resource.h>
 
 #include <algorithm>
 #include <span>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "terminal/numbers.hpp"
 
@@ -31,8 +31,8 @@ std::uint64_t longest_parsable_bytes() {
 }  // namespace
 
 std::string InputPlace::text() const {
-  return element == 0 ? fmt::format("line {}", line)
-                      : fmt::format("line {}, array element {}", line, element);
+  return element == 0 ? base::format("line {}", line)
+                      : base::format("line {}, array element {}", line, element);
 }
 
 JsonInput::JsonInput(std::string path, int standard_input, std::uint64_t max_bytes)
@@ -231,7 +231,7 @@ Result<std::string> read_json_document(const std::string& path, int standard_inp
     auto event = input.next(Deadline::max());
     if (!event) {
       if (event.error().code == ErrorCode::limit) {
-        event.error().message = fmt::format("{} is {}", what, event.error().message);
+        event.error().message = base::format("{} is {}", what, event.error().message);
       }
       return std::unexpected(std::move(event).error());
     }
@@ -241,7 +241,7 @@ Result<std::string> read_json_document(const std::string& path, int standard_inp
     if (event->status == InputStatus::data) {
       if (!document.empty()) {
         return fail(ErrorCode::invalid_argument, "line",
-                    fmt::format("{}: {} must be a single JSON object", input.place().text(), what),
+                    base::format("{}: {} must be a single JSON object", input.place().text(), what),
                     input.name());
       }
       document = event->text;

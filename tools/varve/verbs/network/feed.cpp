@@ -2,13 +2,11 @@
 // `varve feed`: an application's database that follows a Jetstream server.
 #include "feed/feed.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <optional>
 #include <utility>
 
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/open.hpp"
@@ -76,11 +74,11 @@ class FeedStatus final : public database::DatabaseObserver, private RecordStatus
   std::string text() const override {
     const database::DatabaseCounters& database = counters_.database;
     const std::uint64_t gaps = counters_.open_gaps;
-    return fmt::format(
+    return base::format(
         "; database {}{}",
-        database.loading != 0         ? fmt::format("loading, {} rows", database.loaded.load())
+        database.loading != 0         ? base::format("loading, {} rows", database.loaded.load())
         : *database.trouble() != '\0' ? "waiting"
-                                      : fmt::format("at seq {}", database.last_seq.load()),
+                                      : base::format("at seq {}", database.last_seq.load()),
         gaps != 0 ? ", " + terminal::counted(gaps, "open gap") : "");
   }
 
@@ -170,12 +168,12 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
   VARVE_ASSIGN(const Target target, target_of(session, *format, options.archive));
   options.database.source.open = open_options(target);
   if (options.is_app) {
-    options.database.source.open.options["lexicon"] = fmt::to_string(
-        fmt::join(session.arguments().values("app"), {&model::k_value_separator, 1}));
+    options.database.source.open.options["lexicon"] =
+        base::join(session.arguments().values("app"), {&model::k_value_separator, 1});
   }
   if (session.has("also-valid")) {
-    options.database.source.open.options[model::k_also_valid_option] = fmt::to_string(
-        fmt::join(session.arguments().values("also-valid"), {&model::k_value_separator, 1}));
+    options.database.source.open.options[model::k_also_valid_option] =
+        base::join(session.arguments().values("also-valid"), {&model::k_value_separator, 1});
   }
   VARVE_ASSIGN(options.database.source.scan, scan_request(session, target, Face::log));
   return options;
@@ -234,7 +232,7 @@ Result<int> keep_feed(Session& session) {
   status.clear_line();
   VARVE_TRY(Result<void>(outcome));
   if (counters.failed_authors != 0) {
-    status.say(fmt::format(
+    status.say(base::format(
         "warning: could not look up {}, because a service failed or refused; the next run tries "
         "again",
         terminal::counted(counters.failed_authors, "author")));

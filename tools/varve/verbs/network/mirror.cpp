@@ -2,13 +2,12 @@
 // `varve mirror`: a local copy of a remote archive, kept up.
 #include "mirror/mirror.hpp"
 
-#include <fmt/format.h>
-
 #include <cerrno>
 #include <chrono>
 #include <thread>
 
 #include "base/article.hpp"
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/open.hpp"
@@ -85,11 +84,11 @@ std::string mirror_text(const MirrorReport& report, const Session& session) {
                       : !complete              ? "incomplete"
                       : report.changes.empty() ? "nothing new"
                                                : "up to date";
-  return fmt::format("mirror {}: {}: {} on the server, {} there already; fetched {}\n",
-                     terminal::printable(report.directory), session.style().bold(state),
-                     terminal::counted(report.segments, "segment"),
-                     terminal::grouped(report.present),
-                     terminal::counted(report.bytes_fetched, "byte")) +
+  return base::format("mirror {}: {}: {} on the server, {} there already; fetched {}\n",
+                      terminal::printable(report.directory), session.style().bold(state),
+                      terminal::counted(report.segments, "segment"),
+                      terminal::grouped(report.present),
+                      terminal::counted(report.bytes_fetched, "byte")) +
          table.text(session.width(), 2);
 }
 
@@ -138,8 +137,8 @@ Result<void> check_place(const Session& session, const std::string& directory) {
   if (there && there->confidence == Confidence::by_content &&
       there->format->name() != serve::remote_format().name()) {
     Error error = fail_errno(EEXIST, "mirror", directory).error();
-    error.message = fmt::format("this is {} store; nothing was changed",
-                                base::with_article(there->format->name()));
+    error.message = base::format("this is {} store; nothing was changed",
+                                 base::with_article(there->format->name()));
     return std::unexpected(std::move(error));
   }
   return keep_segments_apart(session, directory, there);

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/network/record_options.hpp"
 
-#include <fmt/format.h>
 #include <malloc.h>
 
 #include <cerrno>
 #include <utility>
 
 #include "base/article.hpp"
+#include "base/format.hpp"
 #include "base/whole_number.hpp"
 #include "remote/remote_view.hpp"
 #include "store/open.hpp"
@@ -35,9 +35,9 @@ Result<serve::Retention> parse_retention(const std::vector<std::string>& values)
       keep.age = *age;
     } else {
       return fail(ErrorCode::invalid_argument, "keep",
-                  fmt::format("--keep '{}': expected one duration (30m, 36h, 7d), one size (500M, "
-                              "20G), or one of each",
-                              text));
+                  base::format("--keep '{}': expected one duration (30m, 36h, 7d), one size (500M, "
+                               "20G), or one of each",
+                               text));
     }
   }
   return keep;
@@ -51,7 +51,7 @@ Result<serve::RecordStart> parse_record_start(const Session& session) {
     for (const auto& [unit, seconds] : {std::pair("s", *cursor), std::pair("ms", *cursor / 1000)}) {
       if (seconds < now_s + k_year_s && seconds + k_year_s > now_s) {
         session.warn_once(
-            fmt::format("--from {0} is read as a seq; for a time, write {0}{1}", text, unit));
+            base::format("--from {0} is read as a seq; for a time, write {0}{1}", text, unit));
       }
     }
     return serve::RecordStart::of_cursor(*cursor);
@@ -166,12 +166,12 @@ Result<serve::AccountOptions> account_options(const Session& session) {
 }
 
 std::string record_summary(const serve::RecordCounters& counters, const std::string& path) {
-  std::string text = fmt::format(
+  std::string text = base::format(
       "{}: recorded {}, {}", path, terminal::counted(counters.recorded, "event"),
       counters.durable == counters.recorded ? "all durable"
                                             : terminal::grouped(counters.durable) + " durable");
   if (counters.last_seq != 0) {
-    text += fmt::format("; the last seq is {}", counters.last_seq.load());
+    text += base::format("; the last seq is {}", counters.last_seq.load());
   }
   if (counters.history_pending != 0) {
     text += "; the history is unfinished, so run it again";
@@ -190,7 +190,7 @@ Result<void> check_archive_place(const Session& session, const std::string& path
   if (found && found->format->name() != serve::remote_format().name()) {
     Error error = fail_errno(EEXIST, "record", path).error();
     error.message =
-        fmt::format("this is {} store, not an archive", base::with_article(found->format->name()));
+        base::format("this is {} store, not an archive", base::with_article(found->format->name()));
     return std::unexpected(std::move(error));
   }
   return keep_segments_apart(session, path, found);

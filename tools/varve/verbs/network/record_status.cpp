@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/network/record_status.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <utility>
 
+#include "base/format.hpp"
 #include "http/monitor.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/service/listen_address.hpp"
@@ -152,7 +151,7 @@ void RecordStatus::tick() {
   const double rate = static_cast<double>(rows - std::exchange(shown_rows_, rows)) / seconds;
   const std::optional<double> lag = lag_s();
   const std::string_view state = to_text(counters_.state.load());
-  const std::string line = fmt::format(
+  const std::string line = base::format(
       "{}: {}, {}, {}/s, seq {}, lag {}{}", path_, state, terminal::counted(rows, "event"),
       terminal::grouped(static_cast<std::uint64_t>(rate)), counters_.last_seq.load(),
       lag ? terminal::human_seconds(*lag) : "unknown",

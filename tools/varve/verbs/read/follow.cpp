@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve follow`: the log, and then what is appended to it.
-#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -8,6 +7,7 @@
 #include <chrono>
 #include <optional>
 
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
@@ -51,7 +51,7 @@ class FollowPrinter final : public store::FollowOutput {
   void interrupted(const model::Continuity& how) override {
     using enum model::Continuity::Kind;
     session_.out().flush();
-    session_.message(fmt::format(
+    session_.message(base::format(
         "{}{}: {}{}", how.kind == restarted ? "" : "warning: ", path_, how.text(),
         how.kind == missing || how.kind == hole ? "" : "; printing it from the beginning"));
   }
@@ -103,7 +103,7 @@ Result<void> take_follow_start(const Session& session, const Format& format,
     request.scan.options["from"] = from;  // a position of the format's own
   } else if (!format.has_seq()) {
     return fail(ErrorCode::invalid_argument, "from",
-                fmt::format("--from: {} records have no sequence numbers", format.name()));
+                base::format("--from: {} records have no sequence numbers", format.name()));
   } else if (from.find_first_not_of("0123456789", from.starts_with('-') ? 1 : 0) == from.npos) {
     VARVE_ASSIGN(request.scan.predicate.seq_first, parse_count("from", from));
   } else {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve get`: one thing of a store.
-#include <fmt/format.h>
 
+#include "store/get.hpp"
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
-#include "store/get.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
 #include "verbs/output_file.hpp"
@@ -53,7 +53,7 @@ int write_result(Session& session, const GetResult& result, const std::string& f
   if (!written) {
     return report(session, written.error());
   }
-  session.message(fmt::format("wrote {} to {}", terminal::counted(bytes.size(), "byte"), file));
+  session.message(base::format("wrote {} to {}", terminal::counted(bytes.size(), "byte"), file));
   return k_done;
 }
 

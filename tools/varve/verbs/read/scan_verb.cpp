@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/read/scan_verb.hpp"
 
-#include <fmt/format.h>
-
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "encoders/text/json_lines.hpp"
 #include "engine/verdict_sink.hpp"
@@ -43,21 +42,21 @@ void FindingPrinter::add(Finding finding) {
   if (finding.severity == Severity::error) {
     session_.note_printed_fault(finding.message);
   }
-  std::string text = fmt::format("{}: {}: {}: {}", store_, place_of(finding),
-                                 to_text(finding.severity), finding.code);
+  std::string text = base::format("{}: {}: {}: {}", store_, place_of(finding),
+                                  to_text(finding.severity), finding.code);
   if (!finding.message.empty()) {
     text += ": " + store::with_repair_path(finding.message, session_.context().files, store_);
   }
   if (const std::string values = disagreement_of(finding); !values.empty()) {
-    text += fmt::format(" ({})", values);
+    text += base::format(" ({})", values);
   }
   session_.message(text);
 }
 
 void FindingPrinter::finish() {
   if (seen_ > limit_) {
-    session_.message(fmt::format("{}: and {} more; `varve verify` lists them", store_,
-                                 terminal::counted(seen_ - limit_, "finding")));
+    session_.message(base::format("{}: and {} more; `varve verify` lists them", store_,
+                                  terminal::counted(seen_ - limit_, "finding")));
   }
 }
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve torture`: writers killed on this machine's file system.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <chrono>
 
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
@@ -69,20 +69,20 @@ Result<TortureSettings> torture_settings(const Session& session, const std::stri
 
 std::string again(const TortureSettings& settings, const Format& format,
                   const TortureResult& result) {
-  return fmt::format("varve torture --format {} --seed {} --rounds {} {}", format.name(),
-                     settings.request.seed, result.rounds, settings.request.directory);
+  return base::format("varve torture --format {} --seed {} --rounds {} {}", format.name(),
+                      settings.request.seed, result.rounds, settings.request.directory);
 }
 
 void say(Session& session, const TortureSettings& settings, const Format& format,
          const TortureResult& result) {
-  session.out().print(fmt::format(
+  session.out().print(base::format(
       "{:<7} {}: {} killed, {} acknowledged, {} found, {} torn; {}\n", format.name(),
       counted(result.rounds, "round"), counted(result.kills, "writer"),
       counted(result.acknowledged, "record"), grouped(result.found), grouped(result.torn),
       result.failure.empty() ? "nothing lost" : session.style().bold("FAILED")));
   if (!result.failure.empty()) {
-    session.out().print(fmt::format("  {}\n  store kept: {}\n  reproduce: {}\n", result.failure,
-                                    result.kept, again(settings, format, result)));
+    session.out().print(base::format("  {}\n  store kept: {}\n  reproduce: {}\n", result.failure,
+                                     result.kept, again(settings, format, result)));
   }
   session.out().flush();
 }
@@ -141,7 +141,7 @@ Result<int> run_rounds(Session& session, const std::string& directory) {
   } else {
     session.out().print(
         lost ? "failed: see above\n"
-             : fmt::format("nothing acknowledged was lost (seed {})\n", settings.request.seed));
+             : base::format("nothing acknowledged was lost (seed {})\n", settings.request.seed));
   }
   const int signal = SignalGuard::pending();
   return lost ? k_lost : signal != 0 ? 128 + signal : k_done;

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/torture/torture_run.hpp"
 
-#include <fmt/format.h>
-
 #include <random>
 
+#include "base/format.hpp"
 #include "cli/command.hpp"
 #include "encoders/text/json_lines.hpp"
 #include "io/publish.hpp"
@@ -74,7 +73,7 @@ class Torture {
     if (!path_.empty()) {
       VARVE_TRY(remove_store(files_, path_));
     }
-    path_ = fmt::format("{}/torture-{}-{}", request_.directory, format_.name(), result_.stores);
+    path_ = base::format("{}/torture-{}-{}", request_.directory, format_.name(), result_.stores);
     records_ = 0;
     over_ = false;
     VARVE_TRY(io::refuse_existing(files_, path_));  // it is removed afterwards
@@ -97,7 +96,7 @@ class Torture {
       return "verify failed: " + report.error().text();
     }
     if (report->verdict != Verdict::clean && report->verdict != Verdict::torn) {
-      return fmt::format("verify reports {}: {}", to_text(report->verdict), first_of(findings));
+      return base::format("verify reports {}: {}", to_text(report->verdict), first_of(findings));
     }
     if (report->verdict == Verdict::torn) {
       ++result_.torn;
@@ -152,17 +151,17 @@ class Torture {
       const std::string_view line = std::string_view(text).substr(at, line_end - at);
       const auto record = probe(number);
       if (line.find(record->shows) == std::string_view::npos) {
-        return fmt::format("row {} is not record {}; {} records were acknowledged", number, number,
-                           end.acknowledged);
+        return base::format("row {} is not record {}; {} records were acknowledged", number, number,
+                            end.acknowledged);
       }
       at = line_end + 1;
     }
     if (number < end.acknowledged) {
-      return fmt::format("{} records were acknowledged, but {} are present", end.acknowledged,
-                         number);
+      return base::format("{} records were acknowledged, but {} are present", end.acknowledged,
+                          number);
     }
     if (number > end.begun) {
-      return fmt::format("{} records were appended, but {} are present", end.begun, number);
+      return base::format("{} records were appended, but {} are present", end.begun, number);
     }
     result_.found += number - records_;
     records_ = number;
@@ -183,7 +182,7 @@ class Torture {
 
 std::string torture_text(std::uint64_t seed, std::uint64_t number) {
   std::mt19937_64 random(seed * 0x9E3779B97F4A7C15 + number);
-  std::string text = fmt::format("{:010}-{}-", number, seed);
+  std::string text = base::format("{:010}-{}-", number, seed);
   // Short ones mostly, so that many fit into a page; now and then one that fills several.
   const std::uint64_t length = random() % 32 == 0 ? random() % 20'000 : random() % 300;
   for (std::uint64_t i = 0; i < length; ++i) {

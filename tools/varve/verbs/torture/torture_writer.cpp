@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/torture/torture_writer.hpp"
 
-#include <fmt/format.h>
 #include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -11,6 +10,7 @@
 #include <csignal>
 #include <thread>
 
+#include "base/format.hpp"
 #include "io/posix_calls.hpp"
 #include "verbs/torture/torture_run.hpp"
 
@@ -171,7 +171,7 @@ Result<WriterEnd> run_writer(io::FileSystem& files, const Format& format, const 
   }
   end.killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
   if (!end.killed && end.failure.empty() && !(WIFEXITED(status) && WEXITSTATUS(status) == 0)) {
-    end.failure = fmt::format("the writer exited with wait status {:#x}", status);
+    end.failure = base::format("the writer exited with wait status {:#x}", status);
   }
   return end;
 }

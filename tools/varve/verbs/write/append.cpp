@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve append`: JSON records from files or stdin into a store.
-#include <fmt/format.h>
 
 #include <sys/stat.h>
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/open.hpp"
@@ -78,17 +78,17 @@ void say_result(Session& session, const Target& target, const Appender& appender
                 SyncMode mode, bool failed) {
   for (const WriteReport::Action& action : appender.opening()) {
     if (action.what == model::k_remove_cache) {
-      session.message(fmt::format("{}: removed the cache {}; the engine rebuilds it", target.path,
-                                  action.file));
+      session.message(base::format("{}: removed the cache {}; the engine rebuilds it", target.path,
+                                   action.file));
       continue;
     }
     // A store that is one file has no names within it.
-    session.message(fmt::format("{}: when opened: {}, {} at byte {}{}{}", target.path, action.what,
-                                terminal::counted(action.length, "byte"), action.offset,
-                                action.file.empty() ? "" : ", ", action.file));
+    session.message(base::format("{}: when opened: {}, {} at byte {}{}{}", target.path, action.what,
+                                 terminal::counted(action.length, "byte"), action.offset,
+                                 action.file.empty() ? "" : ", ", action.file));
   }
   if (feed.skipped() != 0) {
-    session.message(fmt::format(
+    session.message(base::format(
         "{}: skipped {} (stream notices and repeated events{})", target.path,
         terminal::counted(feed.skipped(), "line"),
         feed.outdated() == 0
@@ -96,17 +96,17 @@ void say_result(Session& session, const Target& target, const Appender& appender
             : ", and " + terminal::counted(feed.outdated(), "event") + " out of order"));
   }
   if (failed) {
-    session.message(fmt::format("{}: {} durable; {} more may or may not be stored", target.path,
-                                terminal::counted(feed.durable(), "record"),
-                                terminal::grouped(feed.in_doubt())));
+    session.message(base::format("{}: {} durable; {} more may or may not be stored", target.path,
+                                 terminal::counted(feed.durable(), "record"),
+                                 terminal::grouped(feed.in_doubt())));
     return;
   }
-  session.message(fmt::format("{}: appended {}, {}", target.path,
-                              terminal::counted(feed.appended(), "record"),
-                              mode == SyncMode::none ? "not synced"
-                              : feed.durable() == feed.appended()
-                                  ? "all durable"
-                                  : fmt::format("{} durable", terminal::grouped(feed.durable()))));
+  session.message(
+      base::format("{}: appended {}, {}", target.path, terminal::counted(feed.appended(), "record"),
+                   mode == SyncMode::none ? "not synced"
+                   : feed.durable() == feed.appended()
+                       ? "all durable"
+                       : base::format("{} durable", terminal::grouped(feed.durable()))));
 }
 
 enum class AppendStop : std::uint8_t { refused_input, failed_write, other };
@@ -130,8 +130,8 @@ std::string_view resume_advice(const Feed& feed, AppendStop stop) {
 // Says where to resume after an incomplete run, on stderr and in `detail`.
 void say_first_not_kept(Session& session, const Feed& feed, AppendStop stop, Json& detail) {
   const Feed::Origin origin = feed.first_not_kept(stop == AppendStop::failed_write);
-  session.message(fmt::format("{}: {} is the first that {}", origin.input_name(),
-                              origin.place.text(), resume_advice(feed, stop)));
+  session.message(base::format("{}: {} is the first that {}", origin.input_name(),
+                               origin.place.text(), resume_advice(feed, stop)));
   Json place = Json::object().set("file", *origin.path).set("line", origin.place.line);
   if (origin.place.element != 0) {
     place.set("element", origin.place.element);
@@ -177,8 +177,8 @@ Result<int> append(Session& session, const std::string& path) {
       feed.appended() != 0 ? unknown_entries(session, target) : std::vector<std::string>();
   if (!session.json()) {
     if (!unknown.empty()) {
-      session.message(fmt::format("{}: kept {}: unknown to Varve; stale if derived from the log",
-                                  target.path, entries_text(unknown)));
+      session.message(base::format("{}: kept {}: unknown to Varve; stale if derived from the log",
+                                   target.path, entries_text(unknown)));
     }
     say_result(session, target, *appender, feed, settings.mode, !closed);
   }
@@ -197,9 +197,9 @@ Result<int> append(Session& session, const std::string& path) {
   }
   if (set_aside && set_aside->lines() != 0) {
     report.detail.set("set_aside", set_aside->lines());
-    session.warn_once(fmt::format("set aside {} in {}",
-                                  terminal::counted(set_aside->lines(), "invalid line"),
-                                  set_aside->path()));
+    session.warn_once(base::format("set aside {} in {}",
+                                   terminal::counted(set_aside->lines(), "invalid line"),
+                                   set_aside->path()));
   }
   if (!unknown.empty()) {
     report.detail.set("possibly_stale", Json::Array(unknown.begin(), unknown.end()));

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve init`: a new, empty store.
-#include <fmt/format.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -9,6 +8,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "io/access.hpp"
 #include "model/consequences.hpp"
@@ -62,8 +62,8 @@ Result<Target> target_for_use(const Session& session, const StoreUse& use,
   for (const ImpliedOption& option : use.options) {
     const std::string given = arguments.value(option.name, option.value);
     if (given != option.value && !option.is_default) {
-      return usage_error(fmt::format("--as {0} implies --{1} {2}; leave out --{1}", use.name,
-                                     option.name, option.value));
+      return usage_error(base::format("--as {0} implies --{1} {2}; leave out --{1}", use.name,
+                                      option.name, option.value));
     }
     arguments.options[std::string(option.name)] = {given};
   }
@@ -73,7 +73,7 @@ Result<Target> target_for_use(const Session& session, const StoreUse& use,
 void print_report_for_use(Session& session, const Target& target, const StoreUse& use,
                           WriteReport made) {
   model::remove_member(made.detail, "note");  // it concerns the format's original engine
-  const std::string next = fmt::format(fmt::runtime(use.next_command), shell_word(target.path));
+  const std::string next = base::format_runtime(use.next_command, shell_word(target.path));
   if (session.json()) {
     made.detail.set("next", next);
   }

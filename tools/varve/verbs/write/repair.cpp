@@ -2,13 +2,12 @@
 // `varve repair`: the one command for a store that is, or may be, damaged.
 #include "store/repair/repair.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 #include "base/shell_word.hpp"
 #include "cli/open.hpp"
@@ -64,7 +63,7 @@ std::string backup_words(const RepairReport& plan) {
   time = time.substr(0, time.find_first_of(".Z")) + 'Z';
   return plan.backups_used.size() == 1
              ? "the backup of " + time
-             : fmt::format("{} backups, back to that of {}", plan.backups_used.size(), time);
+             : base::format("{} backups, back to that of {}", plan.backups_used.size(), time);
 }
 
 std::string method_words(const RepairReport& plan) {
@@ -146,8 +145,8 @@ std::string summary_text(const Session& session, const RepairReport& report) {
 std::string plan_text(const Session& session, const RepairReport& plan) {
   std::string out;
   if (plan.method != RepairMethod::none && session.has("jobs-from")) {
-    out += plan_line(session, fmt::format("{} is intact. Plan: add the other jobs of {}.",
-                                          plan.path, backup_words(plan)));
+    out += plan_line(session, base::format("{} is intact. Plan: add the other jobs of {}.",
+                                           plan.path, backup_words(plan)));
   } else if (plan.method != RepairMethod::none) {
     if (plan.needs.harm && !session.has("backups") && !session.has("restore")) {
       out +=
@@ -156,8 +155,8 @@ std::string plan_text(const Session& session, const RepairReport& plan) {
     const std::string_view state = is_store_missing(plan)   ? "missing"
                                    : session.has("restore") ? "to be replaced"
                                                             : to_text(plan.verdict);
-    out += plan_line(session, fmt::format("{} is {}. Plan: {}.", plan.path, state,
-                                          method_words(plan) + further_steps(plan)));
+    out += plan_line(session, base::format("{} is {}. Plan: {}.", plan.path, state,
+                                           method_words(plan) + further_steps(plan)));
     out += risks_text(session, plan);
   }
   // One line is left for the place of the original.
@@ -168,7 +167,7 @@ std::string plan_text(const Session& session, const RepairReport& plan) {
     const std::string line = plan_line(session, with_store_named(one.message, plan.path), 2);
     if (!lists &&
         lines_in(out) + lines_in(line) + (left > 1 ? 1 : 0) + end_lines > k_max_output_lines) {
-      return out + fmt::format("  and {} more; --list shows all\n", left);
+      return out + base::format("  and {} more; --list shows all\n", left);
     }
     out += line;
     --left;

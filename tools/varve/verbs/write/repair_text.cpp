@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/write/repair_text.hpp"
 
-#include <fmt/format.h>
-
+#include "base/format.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
@@ -36,8 +35,8 @@ std::string range_words(const Json& range, const std::string& store) {
   const std::uint64_t length = *range.find("length")->as_uint64();
   const std::string name = terminal::printable(file.empty() ? store : file);
   return length == 0 ? name
-                     : fmt::format("{}: {} at {}", name, terminal::counted(length, "byte"),
-                                   range.find("offset")->text());
+                     : base::format("{}: {} at {}", name, terminal::counted(length, "byte"),
+                                    range.find("offset")->text());
 }
 
 std::string offers_text(const Session& session, const char* heading, const Json& offers,
@@ -45,9 +44,9 @@ std::string offers_text(const Session& session, const char* heading, const Json&
   std::string out;
   for (const Json& offer : *offers.as_array()) {
     const std::uint64_t records = *offer.find("records")->as_uint64();
-    out += fmt::format("  {}{}\n    from {}\n", range_words(offer, store),
-                       records == 0 ? "" : ", " + terminal::counted(records, "record"),
-                       terminal::printable(*offer.find("from")->as_text()));
+    out += base::format("  {}{}\n    from {}\n", range_words(offer, store),
+                        records == 0 ? "" : ", " + terminal::counted(records, "record"),
+                        terminal::printable(*offer.find("from")->as_text()));
     if (const std::string* const doubt = offer.find("doubt")->as_text()) {
       const Json* const offered = offer.find("offered");
       const char* const hint =
@@ -62,7 +61,7 @@ std::string offers_text(const Session& session, const char* heading, const Json&
 std::string restore_text(const Session& session, const store::Salvaged& salvaged) {
   const SalvageReport& report = salvaged.report;
   if (!salvaged.restore) {
-    return fmt::format(
+    return base::format(
         "A restore would bring back nothing more than {} can, and lose all that is newer.\n",
         salvaged.untaken_records != 0 ? "--fill-unproven" : "a fill");
   }
@@ -130,7 +129,7 @@ std::string ways_text(const Session& session, const std::vector<model::Way>& way
       out += " --" + name + (value == "1" ? "" : ' ' + shell_word(value));
     }
     const char* const mark = &way == last_resort ? "  # repair it here if you have no backup" : "";
-    out += fmt::format(" {}{}\n", operands, way.recommended ? "  # recommended" : mark);
+    out += base::format(" {}{}\n", operands, way.recommended ? "  # recommended" : mark);
     for (const model::Consequence& consequence : way.consequences) {
       out += consequence_line(session, consequence, 4);
     }

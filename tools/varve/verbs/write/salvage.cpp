@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve salvage`: what can be got back of a broken store, and getting it back.
-#include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
 #include "engine/fill/fill.hpp"
@@ -59,10 +58,10 @@ std::string seq_text(const SalvageRange& range) {
   };
   // Of bytes that were not understood the whole records on both sides are known.
   return range.fate == Fate::lost
-             ? fmt::format("between {} and {}", text(range.first_seq), text(range.last_seq))
+             ? base::format("between {} and {}", text(range.first_seq), text(range.last_seq))
          : range.first_seq == range.last_seq
              ? text(range.first_seq)
-             : fmt::format("{}..{}", text(range.first_seq), text(range.last_seq));
+             : base::format("{}..{}", text(range.first_seq), text(range.last_seq));
 }
 
 std::string ranges_text(const Session& session, const SalvageReport& report) {
@@ -98,8 +97,8 @@ std::string ranges_text(const Session& session, const SalvageReport& report) {
   }
   std::string out = table.text(session.width(), 2);
   if (report.ranges.size() > k_most_ranges_shown) {
-    out += fmt::format("  and {} more; --json prints all of them\n",
-                       report.ranges.size() - k_most_ranges_shown);
+    out += base::format("  and {} more; --json prints all of them\n",
+                        report.ranges.size() - k_most_ranges_shown);
   }
   return out;
 }
@@ -117,7 +116,7 @@ std::uint64_t zeroed_allocations(const SalvageReport& report) {
 std::string damaged_values_text(const Session& session, const SalvageReport& report) {
   std::string out;
   if (const std::uint64_t count = count_in_detail(report, "damaged_value_count"); count != 0) {
-    out = fmt::format(
+    out = base::format(
         "the document is damaged in {}; {}\n", counted(count, "place"),
         session.has("drop-damaged")
             ? "the copy omits these values"
@@ -133,13 +132,13 @@ std::string doubt_hints(const Session& session, const Format& format,
                         const std::string& operands) {
   const bool may_hold = format.descriptor().job_queue != nullptr && !session.has("hold");
   if (const std::uint64_t count = salvaged.untaken_records; count != 0) {
-    return fmt::format(
+    return base::format(
         "{} --fill-unproven{} {}\n    takes {} more from the copy; choose it unless the store was "
         "restored, or truncated on purpose, since\n",
         command, may_hold ? " --hold" : "", operands, counted(count, "record"));
   }
   if (may_hold && model::has_effect(salvaged.report.consequences, "end_unfinished")) {
-    return fmt::format(
+    return base::format(
         "{} --hold {}\n    holds every unfinished job; choose it unless a crash explains the end\n",
         command, operands);
   }
@@ -196,15 +195,15 @@ std::string replace_hints(const Session& session, const Format& format,
   if (!salvaged.ways.empty()) {
     return marked_ways_text(session, salvaged, command.substr(2)) + doubts;
   }
-  std::string out = fmt::format("{} {}  # repair it here; the original is kept\n", command,
-                                shell_word(report.path));
+  std::string out = base::format("{} {}  # repair it here; the original is kept\n", command,
+                                 shell_word(report.path));
   const auto options = format.options();
   for (const store::ThoroughSalvage& way : salvaged.thorough) {
     const std::string_view help = std::ranges::find(options, way.flag, &OptionSpec::name)->help;
-    out += fmt::format(
+    out += base::format(
         "{} --{} {}  # the same, but keep {}\n    {}\n", command, way.flag, shell_word(report.path),
         counted(way.kept_records, "record"),
-        terminal::wrap_words(fmt::format("--{}: {}", way.flag, help), session.width(), 4));
+        terminal::wrap_words(base::format("--{}: {}", way.flag, help), session.width(), 4));
     if (way.is_recommended) {
       out += "    recommended, because the log continues after these records\n";
     }
@@ -240,29 +239,29 @@ std::string report_text(const Session& session, const Format& format,
                         const store::Salvaged& salvaged) {
   const SalvageReport& report = salvaged.report;
   const auto total = [](const SalvageTotals& totals) {
-    return fmt::format("{} in {}", counted(totals.records, "record"),
-                       counted(totals.bytes, "byte"));
+    return base::format("{} in {}", counted(totals.records, "record"),
+                        counted(totals.bytes, "byte"));
   };
-  std::string out =
-      fmt::format("{}  {}  ({}): {}\n", session.style().of(report.verdict, to_text(report.verdict)),
-                  session.style().bold(printable(report.path)), report.format,
-                  !report.target.empty() ? "salvaged"
-                  : replaces(session)    ? "nothing to salvage; the store is unchanged"
-                                         : "dry run, nothing was written");
+  std::string out = base::format("{}  {}  ({}): {}\n",
+                                 session.style().of(report.verdict, to_text(report.verdict)),
+                                 session.style().bold(printable(report.path)), report.format,
+                                 !report.target.empty() ? "salvaged"
+                                 : replaces(session) ? "nothing to salvage; the store is unchanged"
+                                                     : "dry run, nothing was written");
   out += '\n' + ranges_text(session, report) + '\n';
   out += fill_text(session, salvaged);
   if (const std::string others = file_lists_text(report.detail, session.width()); !others.empty()) {
     out += others + '\n';
   }
-  out += fmt::format("kept {}; set aside {}; lost {}", total(report.kept), total(report.set_aside),
-                     total(report.lost));
+  out += base::format("kept {}; set aside {}; lost {}", total(report.kept), total(report.set_aside),
+                      total(report.lost));
   if (report.unknown_records != 0) {
-    out += fmt::format("; {} unknown", counted(report.unknown_records, "record"));
+    out += base::format("; {} unknown", counted(report.unknown_records, "record"));
   }
   if (report.absent_unknown) {
     out += "; the size of the loss is unknown";
   } else if (report.absent_bytes != 0) {
-    out += fmt::format("; {} cut off", counted(report.absent_bytes, "byte"));
+    out += base::format("; {} cut off", counted(report.absent_bytes, "byte"));
   }
   out += '\n';
   if (report.unknown_records != 0 && report.verdict == Verdict::damaged) {
@@ -270,14 +269,14 @@ std::string report_text(const Session& session, const Format& format,
   }
   if (const std::uint64_t zeroed = zeroed_allocations(report);
       zeroed != 0 && count_in_detail(report, "damaged_value_count") == 0) {
-    out += fmt::format("lost bytes become zeros in {}\n", counted(zeroed, "allocation"));
+    out += base::format("lost bytes become zeros in {}\n", counted(zeroed, "allocation"));
   }
   out += damaged_values_text(session, report);
   if (const Json* const first = report.detail.find("renumbered_from")) {
-    out += fmt::format("the records have new numbers, from {}\n", first->text());
+    out += base::format("the records have new numbers, from {}\n", first->text());
   }
   if (const Json* const original = report.detail.find("original")) {
-    return out + fmt::format(
+    return out + base::format(
                      "replaced: {}\noriginal: {}\nomitted data and the receipt salvage.json: {}\n",
                      printable(report.target), printable(*original->as_text()),
                      printable(report.lost_and_found));
@@ -297,13 +296,13 @@ std::string report_text(const Session& session, const Format& format,
   }
   if (report.target.empty()) {
     const bool may_fill = report.verdict == Verdict::damaged && !session.has("fill-from");
-    return out + fmt::format("{}\n{}  varve salvage{} {} -o NEW  # write the new store\n",
-                             session.style().bold("next"),
-                             may_fill ? fill_advice(session, report.path) : "",
-                             repeated_options(session), shell_word(report.path));
+    return out + base::format("{}\n{}  varve salvage{} {} -o NEW  # write the new store\n",
+                              session.style().bold("next"),
+                              may_fill ? fill_advice(session, report.path) : "",
+                              repeated_options(session), shell_word(report.path));
   }
-  return out + fmt::format("new store: {}\nomitted data and the receipt salvage.json: {}\n",
-                           printable(report.target), printable(report.lost_and_found));
+  return out + base::format("new store: {}\nomitted data and the receipt salvage.json: {}\n",
+                            printable(report.target), printable(report.lost_and_found));
 }
 
 Result<int> run_salvage(Session& session, const std::string& path) {
@@ -325,8 +324,8 @@ Result<int> run_salvage(Session& session, const std::string& path) {
   request.options = target.options;
   for (const char* const name : k_source_options) {
     if (session.has(name)) {
-      request.options[name] = fmt::to_string(
-          fmt::join(session.arguments().values(name), {&model::k_value_separator, 1}));
+      request.options[name] =
+          base::join(session.arguments().values(name), {&model::k_value_separator, 1});
     }
   }
   request.max_memory_bytes = target.max_memory_bytes;

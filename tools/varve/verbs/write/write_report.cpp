@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/write/write_report.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 
+#include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/store_entries.hpp"
 #include "encoders/report_json.hpp"
@@ -43,9 +42,10 @@ std::string actions_text(const WriteReport& report, std::size_t width) {
   for (const WriteReport::Action& action : report.actions) {
     std::string place;
     if (action.length != 0) {
-      place = fmt::format("{} at byte {}", terminal::counted(action.length, "byte"), action.offset);
+      place =
+          base::format("{} at byte {}", terminal::counted(action.length, "byte"), action.offset);
     } else if (action.offset != 0) {
-      place = fmt::format("at byte {}", action.offset);
+      place = base::format("at byte {}", action.offset);
     }
     table.add({printable(action.what), printable(action.file), place});
   }
@@ -94,8 +94,8 @@ void print_write_report(Session& session, const Target& target, const WriteRepor
                       : report.dry_run ? "would write (nothing was changed)"
                                        : "wrote";
   session.print_report(
-      fmt::format("{} {}: {}\n", session.command().name, printable(target.path),
-                  session.style().bold(state)) +
+      base::format("{} {}: {}\n", session.command().name, printable(target.path),
+                   session.style().bold(state)) +
       actions_text(report, session.width()) + file_lists_text(report.detail, session.width()) +
       detail_text(report.detail, session.width()) + consequences_text(session, report.detail));
 }

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-cmake_minimum_required(VERSION 3.25...4.4)
+cmake_minimum_required(VERSION 4.4)
 # pip calls the default compiler by another name, and the name is part of the compiler cache's key.
 if(SKBUILD AND "$ENV{CXX}" MATCHES "^([^ ]+)( -pthread)?$")
   # The two names may be links or scripts, so compare the commands that each would run.
@@ -16,11 +16,6 @@ project(varve VERSION 0.9.0 LANGUAGES C CXX
         DESCRIPTION "Append-only stores: verify, read, recover and write four on-disk formats")
 
 option(VARVE_BUILD_SHARED "Also build the shared library" OFF)
-# Release 0.7 cached ON with this description, but built no program for a component.
-get_property(varve_described CACHE VARVE_BUILD_TOOL PROPERTY HELPSTRING)
-if(varve_described STREQUAL "Build the varve program" AND "$CACHE{VARVE_BUILD_TOOL}")
-  unset(VARVE_BUILD_TOOL CACHE)
-endif()
 set(VARVE_BUILD_TOOL "" CACHE STRING "ON or OFF: build the program (default: with the queue or the feed)")
 option(VARVE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(VARVE_BUILD_FUZZ "Build the libFuzzer targets (clang only)" OFF)
@@ -37,6 +32,7 @@ set(VARVE_SANITIZE "" CACHE STRING "Sanitizers to build with, for example addres
 set(VARVE_COMPONENTS "" CACHE STRING "Build only these products, for example log;queue")
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
+include(VarveCompiler)
 include(VarveLibraries)
 include(VarveModules)
 include(VarveProducts)

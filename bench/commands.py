@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Whole commands on a jss archive, as multiples of the time that libzstd needs for its blocks.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`export --follow`: its first load of posts and likes, and its lag at 2,000 events per second.
 

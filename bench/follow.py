@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The processor time of `varve follow` per new record, on a short and a long log of each format.
 

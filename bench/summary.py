@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """One line a piece of work out of the results of benchmarks (JSON of bench/harness.hpp).
 

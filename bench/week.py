@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The routine tasks of `record --keep 7d --compact-every 6h` after its eighth day.
 

@@ -2,7 +2,7 @@
 # Puts libduckdb.so and its licence into a directory, from the npm package of DuckDB's makers:
 #   cmake -D DIRECTORY=... -P FetchDuckdb.cmake
 # Does nothing if the pinned version is already there. Fails with a message if it is unavailable.
-cmake_minimum_required(VERSION 3.25...4.4)
+cmake_minimum_required(VERSION 4.4)
 set(version 2.0.0-r.1)
 set(x86_64 x64 d157576509429c3ea85b0240064a778a164606273fe8eadae0f41e907bfd8f06b815ed8e55c826d211ad9facb23468544550f366594c213105f7ccdda3abacb1)
 set(aarch64 arm64 57ea0e59563caaaeede5487e8fc1dffa2c1be292f1d86b3102ca35a0604feee6dfdfc40dd451a83dc949f01c99a1bf9970b7520e0c254bb4146cc07da670a2d8)

@@ -58,35 +58,25 @@ if(NOT PROJECT_IS_TOP_LEVEL OR CMAKE_CXX_FLAGS MATCHES "-fno-(exceptions|rtti)")
   # Varve's sources need both, although its headers need neither.
   target_compile_options(varve_settings INTERFACE "$<$<COMPILE_LANGUAGE:CXX>:-fexceptions;-frtti>")
 endif()
-if(NOT PROJECT_IS_TOP_LEVEL)
-  # An include path that comes from the parent may have another fmt than the one that is linked.
-  # Only then is fmt compiled in, because each batch then compiles more.
-  get_directory_property(parent_includes INCLUDE_DIRECTORIES)
-  get_directory_property(parent_libraries LINK_LIBRARIES)
-  get_directory_property(parent_options COMPILE_OPTIONS)
-  if(parent_includes OR parent_libraries OR CMAKE_CXX_STANDARD_INCLUDE_DIRECTORIES
-     OR CMAKE_PREFIX_PATH OR "${CMAKE_CXX_FLAGS} ${parent_options}" MATCHES "-I|-isystem"
-     OR TARGET fmt::fmt OR TARGET simdjson::simdjson OR TARGET OpenSSL::Crypto)
-    target_compile_definitions(varve_settings INTERFACE FMT_HEADER_ONLY=1)
-  endif()
-  if(NOT VARVE_WERROR)  # the parent's warnings and libraries are not those that Varve is tested with
-    target_compile_options(varve_settings INTERFACE -Wno-error)
-  endif()
+if(NOT PROJECT_IS_TOP_LEVEL AND NOT VARVE_WERROR)
+  # The parent's warnings and libraries are not those that Varve is tested with.
+  target_compile_options(varve_settings INTERFACE -Wno-error)
 endif()
 # Lets a program's linker drop what it does not call. The builds for debugging link sooner without.
 if(NOT VARVE_SANITIZE AND NOT CMAKE_CXX_FLAGS MATCHES "-O0")
   set(varve_section_options -ffunction-sections -fdata-sections)
 endif()
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # False positives of g++ 12 at -O2 and above in its own standard library.
-  target_compile_options(varve_settings INTERFACE
-    -Wno-restrict -Wno-stringop-overflow -Wno-array-bounds -Wno-maybe-uninitialized
-    -Wno-stringop-overread -Wno-dangling-pointer)
-endif()
 if(VARVE_SANITIZE)
   target_compile_options(varve_settings INTERFACE
     -fsanitize=${VARVE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   target_link_options(varve_settings INTERFACE -fsanitize=${VARVE_SANITIZE})
+endif()
+# For the program, the Python module and the extensions, so that they run where GCC 16 is absent. A
+# module exports nothing of its copy, because its host may have loaded another C++ runtime.
+add_library(varve_own_runtime INTERFACE)
+target_link_options(varve_own_runtime INTERFACE LINKER:--exclude-libs,ALL)
+if(NOT VARVE_SANITIZE)  # the sanitizers intercept functions of the shared runtime
+  target_link_options(varve_own_runtime INTERFACE -static-libstdc++ -static-libgcc)
 endif()
 # The linker keeps the first copy of each template. With these options, that is the library's optimised
 # copy and not one from an unoptimised program.

@@ -5,11 +5,7 @@
 # are still those of the build's compiler. CMake knows one compiler, so ccache substitutes the other.
 option(VARVE_TESTS_BY_CLANG "Compile the tests with clang, if it and ccache are installed" OFF)
 if(VARVE_TESTS_BY_CLANG AND varve_cache_settings AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  find_program(VARVE_TEST_COMPILER clang++-19)
-  # Both compilers must use one standard library, and clang would take the system's.
-  execute_process(COMMAND "${CMAKE_CXX_COMPILER}" -print-libgcc-file-name OUTPUT_VARIABLE varve_libgcc
-                  OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
-  cmake_path(GET varve_libgcc PARENT_PATH varve_gcc_directory)
+  find_program(VARVE_TEST_COMPILER clang++-22)
 else()
   set(VARVE_TEST_COMPILER OFF)
 endif()
@@ -28,14 +24,14 @@ function(varve_compile_by_clang target)
   set_target_properties(${target} PROPERTIES CXX_COMPILER_LAUNCHER "${launcher}")
   target_compile_options(${target} PRIVATE -Wno-unknown-warning-option -Wno-deprecated-declarations
                          -fpch-instantiate-templates "SHELL:-Xclang -fno-pch-timestamp"
-                         "--gcc-install-dir=${varve_gcc_directory}")
+                         "${varve_library_of_gcc}")
 endfunction()
 
 # A program, since the headers must be compiled as those of programs are (-fPIE).
 file(CONFIGURE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/precompiled.cpp" CONTENT "int main() {}\n")
 varve_test_executable(test_precompiled "${CMAKE_CURRENT_BINARY_DIR}/precompiled.cpp")
 target_precompile_headers(test_precompiled PRIVATE ${varve_standard_headers} <fstream> <random>
-  ${varve_fmt_header} <simdjson.h> <gmock/gmock.h> <gtest/gtest.h>)
+  <simdjson.h> <gmock/gmock.h> <gtest/gtest.h>)
 if(VARVE_TEST_COMPILER)
   varve_compile_by_clang(test_precompiled)
   # clang would take the outdated precompiled header for the first `-include`, and warns of a second.

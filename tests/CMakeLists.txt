@@ -7,11 +7,11 @@ include(GoogleTest)
 # Tests that read the shared specification data find it through VARVE_SHARED_DIR, or beside the
 # source tree; where it is absent they read generated stand-ins, or say that they were skipped.
 set(VARVE_SHARED_DIR "${PROJECT_SOURCE_DIR}/../shared" CACHE PATH "Shared specs and fixtures")
-find_program(VARVE_PYTHON NAMES /usr/bin/python3 python3 REQUIRED)
+find_package(Python 3.15 REQUIRED COMPONENTS Interpreter)
 set(stand_ins "${CMAKE_CURRENT_BINARY_DIR}/stand-ins")
 file(GLOB oracles CONFIGURE_DEPENDS oracle/*.py)
 add_custom_command(OUTPUT "${stand_ins}.stamp"
-  COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/oracle/stand_ins.py" "${stand_ins}"
+  COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/oracle/stand_ins.py" "${stand_ins}"
   COMMAND "${CMAKE_COMMAND}" -E touch "${stand_ins}.stamp"
   DEPENDS ${oracles} VERBATIM)
 add_custom_target(stand_ins DEPENDS "${stand_ins}.stamp")
@@ -156,14 +156,14 @@ target_link_libraries(header_check PRIVATE varve varve_settings)
 # The habits of the house: who may include whom, line lengths, licence lines.
 add_subdirectory(capi)
 add_subdirectory(released EXCLUDE_FROM_ALL)
-add_test(NAME lint.tree COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_tree.py"
+add_test(NAME lint.tree COMMAND "${Python_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_tree.py"
          "${PROJECT_SOURCE_DIR}")
 
 add_test(NAME lint.damage_kinds
-         COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/damage/check_kinds.py"
+         COMMAND "${Python_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/damage/check_kinds.py"
                  "${PROJECT_SOURCE_DIR}")
 # Every mutant of the catalogue still applies. Running them is `scripts/mutants`.
-add_test(NAME lint.mutants COMMAND "${VARVE_PYTHON}" -B "${PROJECT_SOURCE_DIR}/scripts/mutants" --check)
+add_test(NAME lint.mutants COMMAND "${Python_EXECUTABLE}" -B "${PROJECT_SOURCE_DIR}/scripts/mutants" --check)
 
 # Lets the cases of a long unittest script wait concurrently. Each is a ctest entry of its own. With
 # ONE_ENTRY, which suits a script that mostly waits, run_cases.py runs them instead.
@@ -176,12 +176,12 @@ function(varve_python_cases prefix script)
   set(environment "VARVE=$<TARGET_FILE:varve_tool>;VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
   if("ONE_ENTRY" IN_LIST ARGN)
     add_test(NAME ${prefix}
-             COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/run_cases.py" "${script}" ${cases})
+             COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/run_cases.py" "${script}" ${cases})
     set_tests_properties(${prefix} PROPERTIES TIMEOUT 900 ENVIRONMENT "${environment}")
     return()
   endif()
   foreach(case ${cases})
-    add_test(NAME ${prefix}.${case} COMMAND "${VARVE_PYTHON}" -B "${script}" -k "*.test_${case}")
+    add_test(NAME ${prefix}.${case} COMMAND "${Python_EXECUTABLE}" -B "${script}" -k "*.test_${case}")
     set_tests_properties(${prefix}.${case} PROPERTIES TIMEOUT 600 FAIL_REGULAR_EXPRESSION "Ran 0 tests"
       ENVIRONMENT "${environment}")
   endforeach()
@@ -189,33 +189,33 @@ endfunction()
 
 if(TARGET varve_tool)
   add_test(NAME docs.cookbook
-           COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/docs/cookbook.py"
+           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/docs/cookbook.py"
                    $<TARGET_FILE:varve_tool> "${PROJECT_SOURCE_DIR}")
   add_test(NAME serve.curl
-           COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/serve/curl.py"
+           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/serve/curl.py"
                    $<TARGET_FILE:varve_tool>)
   add_test(NAME queue.server
-           COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/queue/test_server.py")
+           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/queue/test_server.py")
   set_tests_properties(queue.server PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
   varve_python_cases(queue.deploy queue/test_deploy.py)
   varve_python_cases(queue.http queue/test_http.py ONE_ENTRY)
   varve_python_cases(queue.wheel queue/test_wheel.py ONE_ENTRY)
   foreach(name drill service)
     add_test(NAME repair.${name}
-             COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/repair/${name}_test.py")
+             COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/repair/${name}_test.py")
     set_tests_properties(repair.${name} PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
   endforeach()
   foreach(name backup damage directory golden jetstream mutations turns)
     add_test(NAME engines.${name}
-             COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/engines/${name}_test.py")
+             COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/engines/${name}_test.py")
     set_tests_properties(engines.${name} PROPERTIES TIMEOUT 900 SKIP_RETURN_CODE 77
       ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>;VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
   endforeach()
   add_test(NAME remote.bucket_access
-           COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/remote/bucket_access.py"
+           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/remote/bucket_access.py"
                    $<TARGET_FILE:varve_tool>)
   add_test(NAME remote.buckets
-           COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/remote/buckets.py"
+           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/remote/buckets.py"
                    $<TARGET_FILE:varve_tool>)
   set_tests_properties(docs.cookbook serve.curl remote.buckets PROPERTIES SKIP_RETURN_CODE 77)
 endif()
@@ -226,7 +226,7 @@ file(MAKE_DIRECTORY "${guide_dir}")
 file(GLOB guide_pages CONFIGURE_DEPENDS ../*.md ../docs/*.md ../docs/*/*.md
      ../bindings/*/README.md)
 add_custom_command(OUTPUT "${guide_dir}/guide.cpp" "${guide_dir}/guide.c"
-  COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/docs/programs.py" "${guide_dir}"
+  COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/docs/programs.py" "${guide_dir}"
   DEPENDS ${guide_pages} docs/programs.py docs/pages.py VERBATIM)
 add_executable(test_guide "${guide_dir}/guide.cpp" "${guide_dir}/guide.c")
 set_target_properties(test_guide PROPERTIES C_STANDARD 11 C_STANDARD_REQUIRED ON)
@@ -245,7 +245,7 @@ if(TARGET varve_tool)
   endif()
   function(varve_docs_test name)
     add_test(NAME docs.${name}
-             COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/docs/${name}.py"
+             COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/docs/${name}.py"
                      $<TARGET_FILE:varve_tool> ${ARGN})
   endfunction()
   varve_docs_test(examples ${example_options})
@@ -258,20 +258,20 @@ endif()
 # Misuse that must not compile does not.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   add_test(NAME compile_fail.misuse
-           COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/run.py"
+           COMMAND "${Python_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/run.py"
                    "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")
   add_test(NAME compile_fail.strict_host
-           COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/strict_host.py"
+           COMMAND "${Python_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/strict_host.py"
                    "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")
   add_test(NAME compile_fail.old_standard
-           COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/old_standard.py"
+           COMMAND "${Python_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/old_standard.py"
                    "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")
 endif()
 
 # The examples do what their first lines say.
 if(TARGET varve_tool AND VARVE_BUILD_EXAMPLES)
   add_test(NAME examples.run
-           COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/examples/run.py"
+           COMMAND "${Python_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/examples/run.py"
                    $<TARGET_FILE:varve_tool> "${PROJECT_BINARY_DIR}/examples")
 endif()
 
@@ -305,7 +305,7 @@ endif()
 # of ctest's.
 if(TARGET varve_tool)
   add_test(NAME handing_on.clickhouse_fake
-           COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/handing_on/clickhouse_fake.py"
+           COMMAND "${Python_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/handing_on/clickhouse_fake.py"
                    $<TARGET_FILE:varve_tool>)
 endif()
 
@@ -316,7 +316,7 @@ if(EXISTS "${VARVE_SHARED_DIR}/fixtures")
   set(oracle_shared --shared "${VARVE_SHARED_DIR}")
 endif()
 add_test(NAME oracle.selftest
-         COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/oracle/selftest.py" --quiet
+         COMMAND "${Python_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/oracle/selftest.py" --quiet
                  ${oracle_shared})
 
 # A folder can register its own script tests.

@@ -1,20 +1,16 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 # The Python package. In a build tree, bindings/python is a directory for PYTHONPATH. pip installs
 # the component Python (pyproject.toml).
-if(NOT Python_EXECUTABLE AND PROJECT_IS_TOP_LEVEL AND EXISTS /usr/bin/python3)
-  set(Python_EXECUTABLE /usr/bin/python3 CACHE FILEPATH "The interpreter to build for")
-endif()
 set(PYBIND11_FINDPYTHON ON)
-find_package(Python 3.9 COMPONENTS Interpreter Development.Module)
-# With /bin before /usr/bin in PATH, pybind11 is found through the link /lib and misses its headers.
-list(APPEND CMAKE_IGNORE_PREFIX_PATH /)
+find_package(Python 3.15 COMPONENTS Interpreter Development.Module)
 if(Python_FOUND)
-  find_package(pybind11 2.10 CONFIG QUIET)
+  execute_process(COMMAND "${Python_EXECUTABLE}" -m pybind11 --cmakedir ERROR_QUIET
+                  OUTPUT_VARIABLE pybind11_of_python OUTPUT_STRIP_TRAILING_WHITESPACE)
+  find_package(pybind11 3.1 CONFIG QUIET HINTS "${pybind11_of_python}")
 endif()
 if(NOT Python_FOUND OR NOT pybind11_FOUND)
-  message(FATAL_ERROR "Varve's Python package needs Python 3.9 with its headers, and pybind11 2.10, or "
-                      "later versions. Install these Debian packages, or your distribution's "
-                      "equivalents:\n  python3-dev pybind11-dev")
+  message(FATAL_ERROR "Varve's Python package needs Python 3.15 with its headers, and pybind11 3.1. "
+                      "`scripts/venv build` makes such an environment, which the presets use.")
 endif()
 
 set(varve_pybind11_target pybind11::headers Python::Module)
@@ -31,9 +27,9 @@ function(varve_add_python_module target directory)
   add_library(${target} MODULE ${objects})
   set_target_properties(${target} PROPERTIES OUTPUT_NAME _varve PREFIX "" SUFFIX "${suffix}"
                         LIBRARY_OUTPUT_DIRECTORY "${directory}")
-  target_link_libraries(${target} PRIVATE ${library} varve_settings)
-  # The library comes first, for its optimised templates, and stays inside the module.
-  target_link_options(${target} PRIVATE LINKER:--exclude-libs,ALL,--gc-sections
+  target_link_libraries(${target} PRIVATE ${library} varve_settings varve_own_runtime)
+  # The library comes first, for its optimised templates.
+  target_link_options(${target} PRIVATE LINKER:--gc-sections
                       "LINKER:--whole-archive,$<TARGET_FILE:${library}>,--no-whole-archive")
 endfunction()
 varve_add_python_module(varve_python "${CMAKE_CURRENT_BINARY_DIR}/varve" ${varve_chosen_products})

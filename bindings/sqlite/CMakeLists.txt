@@ -7,8 +7,7 @@ set_target_properties(varve_sqlite PROPERTIES PREFIX "" CXX_VISIBILITY_PRESET hi
 target_compile_definitions(varve_sqlite PRIVATE VARVE_SQLITE_EXTENSION)
 target_include_directories(varve_sqlite PRIVATE "${PROJECT_SOURCE_DIR}/src")
 varve_library_of_products(library ${varve_chosen_products})
-target_link_libraries(varve_sqlite PRIVATE ${library} varve_settings)
-target_link_options(varve_sqlite PRIVATE "LINKER:--exclude-libs,ALL")
+target_link_libraries(varve_sqlite PRIVATE ${library} varve_settings varve_own_runtime)
 varve_batch(varve_sqlite)
 if(VARVE_INSTALL)
   install(TARGETS varve_sqlite

@@ -103,6 +103,12 @@ int exit_code(const Error& error);
 #define VARVE_CONCAT_2(a, b) a##b
 #define VARVE_CONCAT(a, b) VARVE_CONCAT_2(a, b)
 
+// Under -Wpedantic, clang would report __COUNTER__ at each use of the following macros. A pragma
+// inside them would not reach a use in another macro's argument, which is expanded first.
+#ifdef __clang__
+#pragma clang diagnostic ignored "-Wc2y-extensions"
+#endif
+
 // Evaluates an expression of type Result<...>; on error returns that error from the function. Each
 // use has a temporary of its own, so that one inside another's lambda shadows nothing.
 #define VARVE_TRY(...) VARVE_TRY_2(VARVE_CONCAT(varve_try_, __COUNTER__), __VA_ARGS__)

@@ -14,7 +14,7 @@ from checks.mutations import CATALOGUE, Mutant, mutants_of
 from checks.part import Need, Part
 
 VARVE = "build/dev/tools/varve/varve"
-PYTHON = "/usr/bin/python3 -B"
+PYTHON = "python3 -B"
 FORMATS = "src/arena src/kladde src/tay src/jss"
 CORE = "src/base src/io src/model src/engine"
 PRODUCT = "src include tools bindings"

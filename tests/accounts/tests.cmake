@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-if(VARVE_PYTHON AND TARGET varve_tool)
+if(Python_EXECUTABLE AND TARGET varve_tool)
   varve_python_cases(accounts accounts/app_history_test.py)
   varve_python_cases(accounts accounts/listing_test.py)
   varve_python_cases(accounts accounts/repair_test.py)

@@ -29,7 +29,7 @@ endif()
 
 # Registers a script that uses the aged stores. They are made once for all such scripts.
 function(varve_aged_test name script)
-  add_test(NAME ${name} COMMAND "${VARVE_PYTHON}" -B "${script}" ${ARGN})
+  add_test(NAME ${name} COMMAND "${Python_EXECUTABLE}" -B "${script}" ${ARGN})
   set_tests_properties(${name} PROPERTIES TIMEOUT 900 ENVIRONMENT "${aged_environment}")
   if(NOT name STREQUAL "aged.stores")
     set_tests_properties(${name} PROPERTIES FIXTURES_REQUIRED aged_stores)

@@ -35,7 +35,7 @@ function longThread() {
 }
 
 function makeArchive() {
-  execSync(`/usr/bin/python3 "${__dirname}/../oracle/make_jss.py" --out feed --events 600 --seed 1`, { cwd: place.cwd });
+  execSync(`python3 "${__dirname}/../oracle/make_jss.py" --out feed --events 600 --seed 1`, { cwd: place.cwd });
   place.run(["append", "feed"], [
     ...longThread(),
     { kind: "identity", did: did("a"), record: { handle: "ada.example.net" } },
@@ -59,7 +59,7 @@ with varve.Log.open_or_create("outbox", standalone=True) as log, varve.Consumer(
     mailer.commit()
     log.drop_consumed()`;
   const PYTHONPATH = path.resolve(varve, "../../../bindings/python");
-  execSync("/usr/bin/python3 -B -", { cwd: place.cwd, input: program, env: { ...process.env, PYTHONPATH } });
+  execSync("python3 -B -", { cwd: place.cwd, input: program, env: { ...process.env, PYTHONPATH } });
 }
 
 function makeEmbedded() {
@@ -186,7 +186,7 @@ async function useArchive(page) {
   assert.deepStrictEqual(await page.locator(".post .chip").allTextContents(), ["hidden: takendown"]);
   const [download] = await Promise.all([page.waitForEvent("download"), page.getByText("Download CSV").click()]);
   const read = "import csv, json; print(json.dumps(list(csv.DictReader(open(0, encoding='utf-8-sig')))))";
-  const rows = JSON.parse(execSync(`/usr/bin/python3 -c "${read}"`, { input: fs.readFileSync(await download.path()) }));
+  const rows = JSON.parse(execSync(`python3 -c "${read}"`, { input: fs.readFileSync(await download.path()) }));
   assert.deepStrictEqual(rows.map((row) => [row.text, row.hidden]), [[`'${formula}`, "true"], [`ÉLECTION ${markup}`, "false"]]);
 
   await page.getByRole("link", { name: "Thread" }).last().click();

@@ -19,7 +19,7 @@ foreach(name jobs round_trip writers hurt held log print_scan)
                    $<TARGET_FILE:${target}> "${scratch}")
 endforeach()
 add_test(NAME capi.symbols
-         COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/check_symbols.py"
+         COMMAND "${Python_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/check_symbols.py"
                  $<TARGET_FILE:$<IF:$<TARGET_EXISTS:varve_shared>,varve_shared,varve>>
                  "${PROJECT_SOURCE_DIR}/include/varve.h" "${CMAKE_CURRENT_SOURCE_DIR}/symbols.txt")
 get_directory_property(tests TESTS)

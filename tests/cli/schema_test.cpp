@@ -36,7 +36,7 @@ class Schemas : public testing::Test {
     RunOptions options;
     options.input = pairs_;
     const RunResult result =
-        run_command({"/usr/bin/python3",
+        run_command({"python3",
                      std::string(VARVE_TEST_SOURCE_DIR) + "/tests/cli/check_json.py", "--pairs"},
                     options);
     if (result.exit_code == 77) {

@@ -373,7 +373,7 @@ TEST(ReceiptProgram, WritesReplacesAndRefuses) {
   }
   pairs.input = "verify\t" + json.out + "verify-receipt\t" + one_line + "\n";
   const RunResult checked =
-      run_command({"/usr/bin/python3",
+      run_command({"python3",
                    std::string(VARVE_TEST_SOURCE_DIR) + "/tests/cli/check_json.py", "--pairs"},
                   pairs);
   EXPECT_TRUE(checked.exit_code == 0 || checked.exit_code == 77) << checked.err;

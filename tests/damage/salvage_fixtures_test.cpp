@@ -60,7 +60,7 @@ TEST(SalvageFixtures, OfEveryDamagedOneWhatTheLogShowsIsKeptOrSetAside) {
   RunOptions options;
   options.input = receipts;
   const RunResult result =
-      run_command({"/usr/bin/python3",
+      run_command({"python3",
                    std::string(VARVE_TEST_SOURCE_DIR) + "/tests/cli/check_json.py", "--pairs"},
                   options);
   if (result.exit_code == 77) {

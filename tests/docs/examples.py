@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Runs every command and code block of the README and the manual, and compares what they print.
 
@@ -21,7 +21,7 @@ import reference
 from shell import Shell, in_background, is_complete
 from terminal import Failure, answers_in
 
-SYSTEM_PYTHON = "/usr/bin/python3"  # the oracles need Debian's modules
+SYSTEM_PYTHON = "python3"  # the oracles need Debian's modules
 # For the needs that a program's presence does not satisfy.
 PROBES = {
     "curl": "curl --json '{}' --version",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-if(VARVE_PYTHON AND TARGET varve_tool)
+if(Python_EXECUTABLE AND TARGET varve_tool)
   varve_python_cases(feed.program feed/program_test.py)
   varve_python_cases(feed.app feed/app_test.py)
   varve_python_cases(feed.folder feed/folder_test.py)
@@ -18,7 +18,7 @@ if(VARVE_PYTHON AND TARGET varve_tool)
   varve_python_cases(feed.messages feed/messages_test.py ONE_ENTRY)
   varve_python_cases(feed.frontpage feed/frontpage_test.py)
   add_test(NAME feed.postgres_life
-           COMMAND "${VARVE_PYTHON}" -B "${PROJECT_SOURCE_DIR}/tests/life/with_postgres.py"
+           COMMAND "${Python_EXECUTABLE}" -B "${PROJECT_SOURCE_DIR}/tests/life/with_postgres.py"
                    $<TARGET_FILE:test_life> "FeedLife.*Postgres")
   set_tests_properties(feed.postgres_life PROPERTIES
                        SKIP_REGULAR_EXPRESSION "PostgreSQL is not installed")

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 add_test(NAME kladde.compile_errors
-         COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_LIST_DIR}/compile_errors.py"
+         COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/compile_errors.py"
                  "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")
 add_test(NAME kladde.compile_warnings
-         COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_LIST_DIR}/compile_warnings.py"
+         COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/compile_warnings.py"
                  "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")

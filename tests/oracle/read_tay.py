@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Read a Tay data directory strictly, as an offline inspection would: Store v1, or Store v2
 without an index.

@@ -12,7 +12,7 @@ EVENTS = 3000
 _MADE = tempfile.TemporaryDirectory()
 ARCHIVE = pathlib.Path(_MADE.name, "archive")
 subprocess.run(
-    ["/usr/bin/python3", "-B", ROOT / "tests/oracle/make_jss.py", "--out", ARCHIVE, "--active-tail"]
+    ["python3", "-B", ROOT / "tests/oracle/make_jss.py", "--out", ARCHIVE, "--active-tail"]
     + ["--events", str(EVENTS), "--events-per-block", "128", "--rate", "0.01"],
     check=True,
     stdout=subprocess.DEVNULL,

@@ -33,7 +33,7 @@ class CommandTest(ArchiveTest):
 
     def generated(self, format: str, *options: str) -> pathlib.Path:
         writer, path = ROOT / f"tests/oracle/make_{format}.py", self.scratch / format
-        subprocess.check_output(["/usr/bin/python3", "-B", writer, "--out", path, *options])
+        subprocess.check_output(["python3", "-B", writer, "--out", path, *options])
         return path
 
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 if(TARGET varve_tool)
-  add_test(NAME python.prompt COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_LIST_DIR}/test_prompt.py")
+  add_test(NAME python.prompt COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/test_prompt.py")
   set_tests_properties(python.prompt PROPERTIES TIMEOUT 600
     ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
   if(VARVE_BUILD_PYTHON)

@@ -4,6 +4,6 @@ foreach(name calls discards leases lifespan locks machines remote restarts sched
 endforeach()
 foreach(name access loop operate replace show tasks workers)
   add_test(NAME queue.${name}
-           COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_LIST_DIR}/test_${name}.py")
+           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/test_${name}.py")
   set_tests_properties(queue.${name} PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
 endforeach()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-if(VARVE_PYTHON AND TARGET varve_tool)
+if(Python_EXECUTABLE AND TARGET varve_tool)
   foreach(name endurance import index rebuilt salvaged)
     varve_python_cases(record.${name} record/${name}_test.py)
   endforeach()

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Reads stores of all four formats from a real S3 server, `rclone serve s3` on loopback.
 

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-if(TARGET varve_tool AND VARVE_PYTHON)
+if(TARGET varve_tool AND Python_EXECUTABLE)
   foreach(name access_list advice command gap_list gap_states lost_terms monitor moved_store
                replaced_store)
     add_test(NAME repair.${name}
-             COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_LIST_DIR}/${name}_test.py")
+             COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/${name}_test.py")
     set_tests_properties(repair.${name} PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
   endforeach()
 endif()

@@ -13,7 +13,7 @@ function(varve_add_program target)
   varve_links_of(links ${modules})
   add_executable(${target} ${objects})
   set_target_properties(${target} PROPERTIES OUTPUT_NAME varve)
-  target_link_libraries(${target} PRIVATE varve_settings ${links})
+  target_link_libraries(${target} PRIVATE varve_settings varve_own_runtime ${links})
 endfunction()
 varve_add_program(varve_tool ${varve_chosen_products})
 

@@ -25,7 +25,7 @@ class ArenaOracle : public ::testing::TestWithParam<std::uint32_t> {
   }
   std::string oracle(const char* name, std::vector<std::string> options) const {
     std::vector<std::string> command = {
-        "/usr/bin/python3", VARVE_TEST_SOURCE_DIR "/tests/oracle/read_arena.py", path(name)};
+        "python3", VARVE_TEST_SOURCE_DIR "/tests/oracle/read_arena.py", path(name)};
     command.insert(command.end(), options.begin(), options.end());
     const auto result = varve::test::run_command(command);
     EXPECT_EQ(result.exit_code, 0) << result.err;

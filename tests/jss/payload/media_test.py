@@ -131,7 +131,7 @@ class Media(unittest.TestCase):
         sample, copy = scratch() / "sample", scratch() / "copy"
         script = pathlib.Path(__file__).resolve().parents[2] / "oracle/make_jss.py"
         subprocess.check_output(
-            ["/usr/bin/python3", "-B", script, "--out", sample, "--varied"]
+            ["python3", "-B", script, "--out", sample, "--varied"]
         )
         counts = "count(images ->> 4), count(video), count(labels), sum(text like '%Москва%')"
         self.assertNotIn(0, sql(sample, "sqlite", f"select {counts} from posts")[0])

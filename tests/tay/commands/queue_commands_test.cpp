@@ -28,7 +28,7 @@ class QueueCommands : public ::testing::Test {
     for (const auto& [option, command] :
          {std::pair("--state", "state"), std::pair("--log", "cat")}) {
       const RunResult oracle = varve::test::run_command(
-          {"/usr/bin/python3", "-B",
+          {"python3", "-B",
            std::string(VARVE_TEST_SOURCE_DIR) + "/tests/oracle/read_tay.py", option, path});
       EXPECT_EQ(oracle.exit_code, 0) << oracle.err;
       EXPECT_EQ(oracle.out, tool({command, path}));

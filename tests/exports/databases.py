@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """A SQLite file and a private PostgreSQL server behind one interface, for tests and benchmarks."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -8,8 +8,6 @@ A stand-in has the name and the shape of a fixture, such as its numbers of block
 kind of damage, but invented contents. It says nothing about compatibility with an engine.
 """
 
-from __future__ import annotations
-
 import random
 import shutil
 import sys

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The jss files of stand_ins.py."""
 
-from __future__ import annotations
-
 import functools
 import struct
 from collections.abc import Callable, Iterator

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Generated archives and runs of the program, for the tests of queries. VARVE names the program."""
 
-from __future__ import annotations
-
 import json
 import os
 import pathlib

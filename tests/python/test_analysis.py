@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """SQL as an analyst uses it: text search, parameters, advice, files, and SQLite's memory."""
 
-from __future__ import annotations
-
 import contextlib
 import datetime
 import itertools

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """SQL, salvage and restore from Python, compared with the program that VARVE names."""
 
-from __future__ import annotations
-
 import os
 import pathlib
 import signal

@@ -4,8 +4,6 @@
 VARVE_QUERY_SEEDS=N runs the differential test on N archives.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """A statement means what plain SQL would make of it, or a warning says otherwise."""
 
-from __future__ import annotations
-
 import datetime
 import itertools
 import os

@@ -7,8 +7,6 @@ DuckDB. With VARVE_TEST_FULL=1 each meets every table, and every reader on each 
 VARVE_QUERY_SEEDS set, all three are crossed.
 """
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import functools

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The prompt of `varve sql`, as a person uses it on a terminal."""
 
-from __future__ import annotations
-
 import ctypes.util
 import os
 import pty

@@ -4,8 +4,6 @@
 VARVE_QUERY_SEEDS=N runs the differential tests on N archives.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The strict mode of the SQL extensions and of `Store.sql`, compared with `varve sql --strict`."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

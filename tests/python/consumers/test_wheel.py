@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`to_pandas` and the packaged DuckDB extension. tests/install/wheels runs this on each Python."""
 
-from __future__ import annotations
-
 import duckdb
 import pandas
 import varve

@@ -29,6 +29,19 @@ def present_files() -> list[str]:
     return sorted(name for name in set(names) if (ROOT / name).is_file())
 
 
+def head() -> str:
+    return git("rev-parse", "--short=12", "HEAD").strip()
+
+
+def changed_since(commit: str) -> set[str] | None:
+    """The files in which the working tree differs from a commit, or None if the clone lacks it."""
+    exists = ["git", "cat-file", "-e", f"{commit}^{{commit}}"]
+    if subprocess.run(exists, cwd=ROOT, stderr=subprocess.DEVNULL).returncode:
+        return None
+    tracked = git("diff", "--name-only", "--no-renames", commit, "--")
+    return set((tracked + git("ls-files", "--others", "--exclude-standard")).splitlines())
+
+
 def origins() -> dict[str, str]:
     """Maps the current path of each old file to its path in the baseline."""
     old = {name: name for name in git("ls-tree", "-r", "--name-only", BASELINE).splitlines()}

@@ -90,7 +90,7 @@ TIDY_SETTINGS = {".clang-tidy", "scripts/tidy", "scripts/baseline.py"}
 # clang-tidy is about 15 % faster with its heap in huge pages.
 TIDY = part(
     "tidy",
-    "GLIBC_TUNABLES=glibc.malloc.hugetlb=1 scripts/tidy --since-last-pass",
+    "GLIBC_TUNABLES=glibc.malloc.hugetlb=1 scripts/tidy --changed",
     f"{PRODUCT} tests bench fuzz examples {' '.join(sorted(TIDY_SETTINGS))}",
     28,
 )

@@ -7,8 +7,6 @@ Each copy gets a new soname. Under its own, it would be confused with another ve
 that the same process loads, as happens in conda environments.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re
@@ -17,7 +15,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-# Every manylinux system provides these.
+# Every manylinux system provides these. Varve links its C++ runtime statically; the shared one is
+# for DuckDB and the bundled libraries, which need only the version of a distribution.
 SYSTEM = re.compile(r"(lib(c|m|dl|rt|pthread|gcc_s|stdc\+\+|z)\.so|ld-linux)")
 # DuckDB reads this much from the end of an extension (../duckdb/add_footer.py).
 FOOTER_BYTES = 534

@@ -17,7 +17,7 @@ Name: varve
 Version: {version}
 Summary: Append-only stores: verify, read, recover and write four on-disk formats
 License: MIT OR Apache-2.0
-Requires-Python: >=3.9
+Requires-Python: >=3.15
 Description-Content-Type: text/markdown
 
 Python for Varve. `help(varve)` begins; the guide is docs/guide/export.md in the source.

@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The build backend (PEP 517) of the wheel without compiled code: varve.tasks as it is, under the
 modules of tasks_only/. It needs only the standard library, so that pip downloads nothing."""
-from __future__ import annotations
-
 import ast
 import pathlib
 import re
+import tomllib
 
 import make_wheel
 
@@ -17,13 +16,6 @@ class UnsupportedOperation(Exception):
     """Tells a frontend to build the wheel directly."""
 
 
-def _project_setting(name: str) -> str:
-    """The first quoted value of a key in the full wheel's settings. Python 3.9 has no tomllib."""
-    text = (_ROOT / "pyproject.toml").read_text(encoding="utf-8")
-    value: str = re.findall(rf'^{name} = \[?"([^"]+)"', text, re.MULTILINE)[0]
-    return value
-
-
 def _public_names() -> list[str]:
     """The `__all__` of the full package, which cannot be imported here."""
     source = (_HERE / "varve/__init__.py").read_text(encoding="utf-8")
@@ -33,7 +25,8 @@ def _public_names() -> list[str]:
 
 def build_wheel(wheel_directory: str, config_settings: object = None,
                 metadata_directory: str | None = None) -> str:
-    version = _project_setting("version")
+    project = tomllib.loads((_ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    version = project["version"]
     sources = [*sorted((_HERE / "varve/tasks").rglob("*.py")), _HERE / "varve/py.typed"]
     files = {path.relative_to(_HERE).as_posix(): path.read_bytes() for path in sources}
     for path in sorted((_HERE / "tasks_only").glob("*.py")):
@@ -43,10 +36,10 @@ def build_wheel(wheel_directory: str, config_settings: object = None,
 Name: varve
 Version: {version}
 Summary: varve.tasks alone, for machines that only enqueue or run jobs
-License: {_project_setting("license")}
-Requires-Python: {_project_setting("requires-python")}
+License: {project["license"]}
+Requires-Python: {project["requires-python"]}
 Provides-Extra: pydantic
-Requires-Dist: {_project_setting("pydantic")}; extra == "pydantic"
+Requires-Dist: {project["optional-dependencies"]["pydantic"][0]}; extra == "pydantic"
 """
     return make_wheel.pack(files, metadata, version, make_wheel.PURE_TAG, _ROOT,
                            pathlib.Path(wheel_directory)).name

@@ -156,15 +156,17 @@ class Stops(Application):
 
     def programs(self, count):
         """The ids of the programs that the jobs have noted, by their names."""
-        def end(process):
-            with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(process, signal.SIGKILL)
-            os.close(process)
+        def end(pid, directory):
+            # The descriptor belongs to that process, even if its id has been given to another.
+            with contextlib.suppress(ProcessLookupError, FileNotFoundError):
+                os.stat("stat", dir_fd=directory)
+                os.kill(pid, signal.SIGKILL)
+            os.close(directory)
 
         until(lambda: len(self.notes()) == count)
         pids = {name: int(pid) for name, pid in map(str.split, self.notes())}
         for pid in pids.values():
-            self.addCleanup(end, os.pidfd_open(pid))
+            self.addCleanup(end, pid, os.open(f"/proc/{pid}", os.O_DIRECTORY))
         return pids
 
     def stop_job(self, handle):

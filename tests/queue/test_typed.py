@@ -94,6 +94,22 @@ def logged(function):
 @logged
 def wrapped(size: Size, colour: Colour, raw) -> str: return repr((size, colour, raw))
 """
+LATE_SHOP = """
+import dataclasses
+from varve.tasks import App
+app = App("jobs", typed=True)
+
+@app.task
+def double(line: Line, log: OnlyForTypeCheckers = None) -> Line:
+    return Line(2 * line.count)
+@app.task(typed=False)
+def plain(count: OnlyForTypeCheckers):
+    return count
+
+@dataclasses.dataclass
+class Line:
+    count: int
+"""
 EARLIER_SHOP = """
 from varve.tasks import App
 app = App("jobs", timeout=120, typed=TYPED)
@@ -273,6 +289,13 @@ class Typed(Application):
         self.write("shop.py", SHOP + "@app.task\ndef late(value: 'Missing'): pass")
         self.worker()
         self.await_log("the annotation of value of shop.late cannot be used")
+
+    def test_annotations_may_be_deferred_or_text(self):
+        for header in "", "from __future__ import annotations":
+            shop = self.load(header + LATE_SHOP)
+            with self.subTest(header), shop.app.testing():
+                self.assertEqual(shop.double.enqueue(shop.Line(2)).result(), shop.Line(4))
+                self.assertEqual(shop.plain.enqueue(2).result(), 2)
 
     def test_a_decorated_task_is_typed_and_other_values_stay_json(self):
         shop = self.shop

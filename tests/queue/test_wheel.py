@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The wheel without compiled code, built and installed as docs/reference/installation.md says."""
-import importlib.util
 import pathlib
 import shutil
 import subprocess
@@ -35,7 +34,6 @@ for module in pkgutil.iter_modules(varve.tasks.__path__, "varve.tasks."):
 """
 
 
-@unittest.skipUnless(importlib.util.find_spec("ensurepip"), "python3-venv is not installed")
 class Wheel(Served):
     def python(self, *arguments, code=0):
         done = subprocess.run(["python3", *arguments], cwd=self.directory, env=self.environment,

@@ -5,7 +5,6 @@ import pathlib
 import resource
 import signal
 import socket
-import sys
 import unittest
 
 from application import NOTE, Application
@@ -181,8 +180,7 @@ class Workers(Application):
         self.assertEqual(sdk.ask("counts")["counts"]["available"], 1)
 
 
-@unittest.skipIf(sys.version_info < (3, 14), "needs Python 3.14 or later; tests/queue/web runs it")
-class NewPython(Application):
+class Interpreter(Application):
     def test_annotations_are_not_evaluated_and_the_start_method_stays(self):
         shop = self.load(SHOP + """
 @app.task

@@ -13,13 +13,20 @@ Rows are what the program's `cat` and `state` print, as dicts. Options and filte
 keywords: what is `--next-seq` on the command line is `next_seq=` here. Failures are varve.Error;
 damage that a scan skips raises a DamageWarning and is listed in `findings`. Reading and writing
 release the interpreter lock."""
-from __future__ import annotations
-
+import importlib.util
 import json
 import os
+import sys
 import threading
 import typing
 import warnings
+
+# Python itself would report a circular import.
+if importlib.util.find_spec(f"{__name__}._varve") is None:
+    raise ImportError(
+        f"the package in {os.path.dirname(__file__)} was not built for {sys.executable} (Python "
+        f"{sys.version.split()[0]}); Varve needs Python 3.15, and after the quickstart, "
+        "`source scripts/activate` selects it", name=__name__)
 
 from . import _arguments, _follow, _sql, _varve
 from ._damage import DamageWarning, _warn_caller, advise

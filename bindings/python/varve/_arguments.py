@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Converts the values that callers pass into those of the native module."""
 
-from __future__ import annotations
-
 import datetime
 import operator
 import os

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Turns the findings of a scan into a warning or an exception."""
 
-from __future__ import annotations
-
 import os
 import sys
 import warnings

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """A scan as a Dask DataFrame: one task per partition, and for a state a shuffle."""
 
-from __future__ import annotations
-
 import sys
 import uuid
 from typing import Any

@@ -10,8 +10,6 @@ With `active_only`, each part adds its newest status of each account, as a row o
 SHOWN. A typed table lacks the account rows, so its part is read a second time for them.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator
 from typing import Any

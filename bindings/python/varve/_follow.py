@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """A log as it grows, in batches that each end at a cursor."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import warnings

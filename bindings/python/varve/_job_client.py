@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """A producer for a job queue that another process owns."""
-from __future__ import annotations
-
 import datetime
 import json
 import os

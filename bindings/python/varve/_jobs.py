@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """A durable job queue in a tay store."""
-from __future__ import annotations
-
 import abc
 import datetime
 import json

@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """An arena as a write-ahead log of raw bytes."""
-from __future__ import annotations
-
 import functools
 import math
 import operator
@@ -9,13 +7,11 @@ import os
 import time
 import warnings
 from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING, Literal, NamedTuple, TypeVar
+from typing import Literal, NamedTuple, TypeVar
 
 from . import _varve
 
-if TYPE_CHECKING:
-    _Path = str | bytes | os.PathLike[str]
-
+_Path = str | bytes | os.PathLike[str]
 _Found = TypeVar("_Found")
 _POLL_SECONDS = 0.1  # between two chances for Python to handle a signal
 

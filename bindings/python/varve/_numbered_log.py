@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The log of `varve.open_log`, which is varve::Log of <varve/log.hpp>."""
-from __future__ import annotations
-
 import os
 import warnings
 from collections.abc import Iterable, Iterator

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Arrow tables as pandas frames, for `to_pandas` and for Dask's partitions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pandas

@@ -5,8 +5,6 @@ Pushdown only narrows what is read. Polars applies the whole predicate to the ro
 condition that is not recognized here costs time and never changes the result.
 """
 
-from __future__ import annotations
-
 import datetime
 import io
 import json

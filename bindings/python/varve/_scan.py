@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Scans: a store and a request, which can be read, narrowed, split and pickled."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import os
@@ -14,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from . import _damage, _varve
 from ._arguments import pairs
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # annotations quote them, so that inspect.signature works where they are absent
     import dask.dataframe
     import pandas
     import polars
@@ -273,7 +271,7 @@ class Scan:
             _damage.warn_of_early_end(self.findings)
         return dict(report)
 
-    def to_pandas(self) -> pandas.DataFrame:
+    def to_pandas(self) -> "pandas.DataFrame":
         """Reads the rows into a pandas DataFrame, with the column types of `to_dask`: integers stay
         exact where values are missing. Needs pandas and pyarrow."""
         import pyarrow
@@ -287,13 +285,13 @@ class Scan:
                 _damage.report(self._source.path, self.findings, strict=True)
             raise
 
-    def to_polars(self) -> polars.LazyFrame:
+    def to_polars(self) -> "polars.LazyFrame":
         """A lazy frame that reads only the columns, segments and blocks that its query needs."""
         from ._polars import lazy_frame
 
         return lazy_frame(self._with(dictionaries=False))
 
-    def to_dask(self, count: int | None = None, strict: bool = True) -> dask.dataframe.DataFrame:
+    def to_dask(self, count: int | None = None, strict: bool = True) -> "dask.dataframe.DataFrame":
         """A Dask DataFrame of about `count` partitions. The state of a jss archive is folded by a
         shuffle, so that the workers together read the log once. Damage fails the computation; with
         `strict=False` it is a warning, which is forwarded to the client."""

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """SQL over a store: one statement, or the extensions for a connection of the caller's own."""
 
-from __future__ import annotations
-
 import dataclasses
 import datetime
 import json
@@ -16,7 +14,7 @@ from . import _damage, _varve
 from ._arguments import as_list, microseconds, named_values
 from ._scan import Scan
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # annotations quote them, so that inspect.signature works where they are absent
     import pandas
     import polars
     import pyarrow
@@ -50,19 +48,19 @@ class SqlResult:
     def __arrow_c_stream__(self, requested_schema: object | None = None) -> object:
         return _varve.Store.result_stream(self.columns, self.rows, vars(self).get("_types", []))
 
-    def to_arrow(self) -> pyarrow.Table:
+    def to_arrow(self) -> "pyarrow.Table":
         """The rows as a pyarrow Table."""
         import pyarrow
 
         return pyarrow.table(self)
 
-    def to_polars(self) -> polars.DataFrame:
+    def to_polars(self) -> "polars.DataFrame":
         """The rows as a Polars DataFrame."""
         import polars
 
         return polars.DataFrame(self)
 
-    def to_pandas(self, *, typed: bool = False) -> pandas.DataFrame:
+    def to_pandas(self, *, typed: bool = False) -> "pandas.DataFrame":
         """The values of `rows` as a pandas DataFrame. Integers stay exact where values are missing.
         With `typed`, it has times, lists and booleans as a scan's frame does, and needs pyarrow."""
         import pandas

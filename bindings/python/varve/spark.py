@@ -14,8 +14,6 @@ The readers do not implement `pushFilters`. Spark 4.3 keeps the pushed filters o
 DataFrame, and a later query without filters then silently lacks rows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

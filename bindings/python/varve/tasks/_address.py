@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Finding the socket of a store's server; src/tay/queue/job_socket.hpp describes the search."""
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os
@@ -143,7 +141,7 @@ class Address:
                                  "membership in the socket's group, and search permission "
                                  "(chmod g+x) on the directories above it") from None
                 problem = ConnectionError(text) if position == 0 else problem
-                if isinstance(error, socket.timeout):
+                if isinstance(error, TimeoutError):
                     raise problem from None
         if root and listens:
             hold_signal(root.descriptor, _WANTS_INNER_SOCKET)

@@ -4,8 +4,6 @@
 Only the server knows whether a run has ended its job, and how. So each seat notes its run in shared
 memory when that starts, and asks the server afterwards. If the process is killed first, the one
 that replaces it finds the note."""
-from __future__ import annotations
-
 import mmap
 import struct
 import time

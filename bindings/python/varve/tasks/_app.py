@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Declaring tasks and enqueueing their jobs."""
-from __future__ import annotations
-
 import asyncio
 import copy
 import datetime
@@ -15,7 +13,7 @@ import shlex
 import sys
 import types
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, Union, overload
+from typing import Any, Generic, ParamSpec, Protocol, TypeVar, overload
 
 from ._address import Address
 from ._client import JOBS_PER_WRITE, Client, Exchange, QueueError, TemporaryServer, frame
@@ -29,14 +27,8 @@ from ._terms import LockPattern, accepted_job, checked_lock, expiry_ms, expiry_o
 from ._testing import MemoryQueue, Testing
 from ._values import Duration, Message, check_arguments, milliseconds, signature_of
 
-if TYPE_CHECKING:
-    from ._tls import TlsAddress
-    from ._typed import Signature
-
-if sys.version_info >= (3, 10):
-    from typing import ParamSpec
-else:
-    ParamSpec = TypeVar  # only type checkers need the difference
+lazy from ._tls import TlsAddress  # a Python without ssl can still use a local queue
+lazy from ._typed import Signature  # which needs pydantic
 
 P = ParamSpec("P")
 # Covariant, so that pyright's type for an async function's result counts as a Coroutine.
@@ -44,20 +36,19 @@ R_co = TypeVar("R_co", covariant=True)
 T = TypeVar("T")
 _Context = TypeVar("_Context", bound=Callable[[], Manager])
 _Lifespan = TypeVar("_Lifespan", bound=Callable[..., Manager])
-_Calls = Iterable[Union[tuple[Any, ...], Mapping[str, Any]]]
+_Calls = Iterable[tuple[Any, ...] | Mapping[str, Any]]
 _FailureHook = Callable[[CurrentJob, dict[str, Any], BaseException], object]
 _MAX_RETRIES = 65_534
 MAX_ASYNC_JOBS = 65_535
 _JITTER = 0.1  # so that jobs which failed together do not return together
 _LIKE_ADDRESS = re.compile(r"[A-Za-z][A-Za-z+]*://.*|[\w.-]+:\d+")
 _MIN_LEASE_SECONDS, _MAX_LEASE_SECONDS = 2, 3600
-_Path = Union[str, "os.PathLike[str]"]
+_Path = str | os.PathLike[str]
 
 
 def _address_of(path: _Path, socket: _Path | None,
                 *tls_files: _Path | None) -> Address | TlsAddress:
     if isinstance(path, str) and path.startswith("tls://"):
-        from ._tls import TlsAddress  # a Python without ssl can still use a local queue
         if socket:
             raise ValueError("give either a socket or an address with tls://")
         return TlsAddress(path, *(os.path.abspath(one) if one else None for one in tls_files))
@@ -118,7 +109,6 @@ class Task(Generic[P, R_co]):
         return self._function(*args, **kwargs)
 
     def _use_annotations(self) -> None:
-        from ._typed import Signature  # which needs pydantic
         self._types = Signature(self.name, self._function)
         self._storable = self._types.encode_result
 

@@ -4,8 +4,6 @@
 asyncio gives a loop a few threads, forgets a call once nobody awaits it, and joins every thread at
 exit. Here each run has a Calls of its own, found through a context variable. It gets threads as it
 needs them, and knows which of its calls outlive it. The threads are daemons."""
-from __future__ import annotations
-
 import asyncio
 import collections
 import concurrent.futures

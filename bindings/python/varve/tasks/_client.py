@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Connections to the job server, and the temporary server of a process that finds none."""
-from __future__ import annotations
-
 import atexit
 import contextlib
 import json
@@ -16,14 +14,13 @@ import threading
 import time
 import weakref
 from collections.abc import Callable, Sequence
-from typing import IO, TYPE_CHECKING
+from typing import IO
 
 from ._address import Address, Denied, Destination
 from ._log import log
 from ._values import REFERENCE_ADVICE, Message, encode
 
-if TYPE_CHECKING:
-    from ._tls import TlsAddress
+lazy from ._tls import TlsAddress  # which needs ssl
 
 Exchange = Callable[[Sequence[bytes]], list[Message]]  # sends frames, and returns their replies
 

@@ -3,8 +3,6 @@
 
 By then the caller's work is durable, and an exception would only keep other callbacks from running.
 So whatever the server would refuse is refused beforehand, and a later failure is logged."""
-from __future__ import annotations
-
 import datetime
 import json
 import shlex

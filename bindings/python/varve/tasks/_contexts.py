@@ -1,21 +1,18 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The application's context managers, plain or async: `App.around` and `App.lifespan`."""
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars
 import inspect
 import os
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, Union
+from typing import Any
 
 from ._log import log
 
-if TYPE_CHECKING:
-    from ._app import App
+lazy from ._app import App
 
-Manager = Union[contextlib.AbstractContextManager[Any], contextlib.AbstractAsyncContextManager[Any]]
+Manager = contextlib.AbstractContextManager[Any] | contextlib.AbstractAsyncContextManager[Any]
 
 
 def check_factory(name: str, factory: object) -> None:

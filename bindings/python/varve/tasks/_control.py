@@ -3,8 +3,6 @@
 
 It declares the code's schedules for as long as it lasts (src/tay/queue/worker_schedules.hpp),
 learns which jobs are to be stopped, and explains failures (src/tay/queue/job_attempts.cpp)."""
-from __future__ import annotations
-
 import collections
 import contextlib
 import os

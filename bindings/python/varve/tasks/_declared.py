@@ -4,18 +4,14 @@
 A part may arrive as another class only if its own annotation asks for no more: an enum's member as
 the `str` that it is, or a tuple as a list for a `Sequence`. Under `Any`, or in a union that names
 the part's class, the same change would lose something."""
-from __future__ import annotations
-
 import collections.abc
 import enum
-import types
 import typing
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 import pydantic
 
-_UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
 _ABSTRACT = (collections.abc.Sequence, collections.abc.MutableSequence, collections.abc.Set,
              collections.abc.MutableSet, collections.abc.Mapping, collections.abc.MutableMapping)
 
@@ -25,7 +21,7 @@ def _alternatives(annotation: Any) -> Iterator[Any]:
     origin, arguments = typing.get_origin(annotation), typing.get_args(annotation)
     if origin is typing.Annotated:
         yield from _alternatives(arguments[0])
-    elif origin in _UNIONS:
+    elif origin is typing.Union:
         for member in arguments:
             yield from _alternatives(member)
     elif origin is typing.Literal:

@@ -3,14 +3,12 @@
 
 They are found by comparing the stored JSON with the value that was made of it, which also shows the
 member of a union that was chosen. The same walk finds a value that two members fit."""
-from __future__ import annotations
-
 import collections
 import dataclasses
 import hashlib
 import mmap
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, NamedTuple, Union
+from typing import Any, NamedTuple
 
 import pydantic
 
@@ -59,7 +57,7 @@ class _Ambiguity(NamedTuple):
     other: type
 
 
-_Finding = Union[str, _Ambiguity]  # the first is the path of a dropped field
+_Finding = str | _Ambiguity  # the first is the path of a dropped field
 
 
 class DroppedFields:

@@ -4,8 +4,6 @@
 They do that in exit handlers, but a forked process must not run those that it has inherited: others
 among them remove files that the rest of the worker still uses. Nothing here imports a library that
 the application has not."""
-from __future__ import annotations
-
 import contextlib
 import gc
 import logging

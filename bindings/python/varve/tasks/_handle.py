@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """What a producer can learn about a job."""
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """What keeps a worker from running jobs, as its log, systemd and a status file show it."""
-from __future__ import annotations
-
 import contextlib
 import os
 import pathlib

@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Jobs as the server describes them, one or many."""
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterable
 from typing import Any

@@ -4,8 +4,6 @@
 A slot has one conversation for as long as its lease lasts, while the server sees any number of
 connections. The Lease stands between the two, and repeats on each new connection what the server
 may lack. _link.py uses it for a local server, and _timed_lease.py for one on another machine."""
-from __future__ import annotations
-
 import collections
 import dataclasses
 import os

@@ -3,8 +3,6 @@
 
 Such a run frees its seat. If it failed, it is reported with `lingers`, so the server holds its job
 until a second report says that the calls have ended."""
-from __future__ import annotations
-
 import contextlib
 import mmap
 import time

@@ -7,8 +7,6 @@ worker be paused, for any time. Until a server is back, requests wait in the Lea
 
 A server of an earlier release grants none, and on another machine the Relay holds the lease. The
 Link then ends with its first connection."""
-from __future__ import annotations
-
 import contextlib
 import math
 import os

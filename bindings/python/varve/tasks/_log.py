@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The logger of varve.tasks, which shows the control characters of a job's text as escapes."""
-from __future__ import annotations
-
 import logging
 import re
 

@@ -4,8 +4,6 @@
 The slot's thread connects, and then waits while a _Session serves the connection on the loop. As
 in a thread, a job outlives the end of its link to a local server, and keeps its seat until it
 ends."""
-from __future__ import annotations
-
 import asyncio
 import collections
 import contextlib
@@ -219,7 +217,6 @@ class LoopSlot(Slot):
         asyncio.get_running_loop().call_later(BEAT_SECONDS, self._note_turn)
 
     async def _prepare(self) -> None:
-        # Python 3.9 binds these to the loop on which they are made.
         self.starting = asyncio.Lock()  # keeps the jobs in order
         self.free_seats: asyncio.Queue[int] = asyncio.Queue()
         for seat in self.seats:

@@ -9,8 +9,6 @@
 4. It kills them, the youngest first, each with the process group that it leads.
 
 A program whose origin is in doubt is left running."""
-from __future__ import annotations
-
 import contextlib
 import marshal
 import mmap

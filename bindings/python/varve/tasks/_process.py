@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The start and the end of a process that runs jobs: the worker itself, or one that it forks."""
-from __future__ import annotations
-
 import atexit
 import contextlib
 import faulthandler
@@ -10,7 +8,6 @@ import logging
 import multiprocessing
 import multiprocessing.util
 import os
-import pathlib
 import select
 import signal
 import sys
@@ -61,14 +58,11 @@ class Command:
         # A successor is the same worker to the server. The time is by time.monotonic().
         self.name = name if started_at else process_name()
         self.started_at = float(started_at) if started_at else time.monotonic()
-        # sys.argv lacks the interpreter's options, and Python 3.9 has no sys.orig_argv.
-        self._words = getattr(sys, "orig_argv", None) or (
-            pathlib.Path("/proc/self/cmdline").read_bytes().split(b"\0")[:-1])
 
     def run_again(self) -> NoReturn:
         """In the same process, so that a supervisor sees no exit."""
         os.chdir(_START_DIRECTORY)
-        os.execve(sys.executable, [sys.executable, *self._words[1:]],
+        os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]],
                   {**os.environ, _SUCCESSOR: f"{self.name} {self.started_at}"})
 
 
@@ -342,7 +336,7 @@ class Child:
         signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
         faulthandler.register(_DUMP_SIGNAL, self._childs_dumps)
         atexit._clear()  # they are the worker's; those that this process registers will run
-        # It ends the processes that tasks have started. Python 3.13 leaves that to atexit.
+        # It ends the processes that tasks have started. multiprocessing leaves that to atexit.
         atexit.register(_end_children)
         threading.Thread(target=self._watch, daemon=True).start()
         life = Life(self._slot.crew, [self._slot])

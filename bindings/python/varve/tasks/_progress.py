@@ -3,8 +3,6 @@
 
 A report only replaces the previous one in memory, so a task may make one for each item. The
 worker's next heartbeat takes the latest to the server."""
-from __future__ import annotations
-
 import contextvars
 import dataclasses
 import decimal

@@ -5,8 +5,6 @@ The slots connect to the Relay as they would to a local server. It runs in the w
 so with --processes no job can keep it from renewing. Each connection gets a TimedLease and a
 thread, which reconnects as often as it takes. A slot thus loses its connection only with its lease.
 One more thread, which never waits for the network, stops the jobs of the leases that end."""
-from __future__ import annotations
-
 import contextlib
 import math
 import os
@@ -214,7 +212,7 @@ class Relay:
     def _run(self) -> None:
         try:
             while True:
-                with contextlib.suppress(socket.timeout):
+                with contextlib.suppress(TimeoutError):
                     self._accept()
                 for link in self._links:
                     if not link.has_ended and link.lease.stops_at() <= time.monotonic():

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The classes that share a union without a tag. A job's JSON does not name its class, so after such
 a union has changed, pydantic may choose another class than the one that was enqueued."""
-from __future__ import annotations
-
 import collections
 import functools
 import json

@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """One run of a task's function, in a worker or in a test."""
-from __future__ import annotations
-
 import asyncio
 import concurrent.futures
 import contextlib
@@ -11,7 +9,7 @@ import inspect
 import re
 import time
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from ._calls import Call, Calls, current_calls
 from ._contexts import Bridge, Manager, is_async
@@ -22,8 +20,7 @@ from ._progress import Reporter, current_reporter
 from ._traces import MAX_ERROR_BYTES, traceback_text
 from ._values import Duration, Message, check_json, encode, milliseconds
 
-if TYPE_CHECKING:
-    from ._app import App, Task
+lazy from ._app import App, Task
 
 _MAX_RESULT_BYTES = 512 << 10  # the server's limit
 # After a shorter run, looking for a cancellation would cost much and find little.
@@ -121,7 +118,7 @@ class Runner:
         deadline = time.monotonic() + seconds
         try:
             return self.block(asyncio.wait_for(awaitable, seconds))
-        except asyncio.TimeoutError as error:
+        except TimeoutError as error:
             if not error.args and time.monotonic() >= deadline - _CLOCK_SLACK_SECONDS:
                 error.args = (_TIMED_OUT,)
             raise
@@ -162,7 +159,7 @@ class LoopRunner(Runner):
         except asyncio.CancelledError as error:
             if not was_running:
                 raise
-            raise (asyncio.TimeoutError(_TIMED_OUT) if is_late else Cancelled()) from error
+            raise (TimeoutError(_TIMED_OUT) if is_late else Cancelled()) from error
         except KeyboardInterrupt as error:  # it ends a thread, but must not end the other jobs
             raise RuntimeError("the task raised KeyboardInterrupt") from error
 

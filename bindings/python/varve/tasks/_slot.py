@@ -8,8 +8,6 @@ can run at once. The seats are in shared memory, where the main thread watches t
 To stop, a slot withdraws its tasks and reads up to the reply. A job that was already on its way is
 still run, so an orderly stop neither repeats nor delays one. A slot *retires* in the same way when
 its process is to be replaced."""
-from __future__ import annotations
-
 import asyncio
 import concurrent.futures
 import contextlib

@@ -4,8 +4,6 @@
 Each job belongs to the innermost savepoint or transaction. A savepoint's commit passes its jobs to
 the enclosing one, the transaction's commit stores them, and any other end drops them. A job that a
 listener enqueues after the commit is stored at once."""
-from __future__ import annotations
-
 import asyncio
 import inspect
 import weakref

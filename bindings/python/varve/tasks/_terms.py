@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """A job's lock, expiry and timeout, as the options of a request. A server of an earlier release
 refuses options that it does not know, so they are sent only if they are given."""
-from __future__ import annotations
-
 import contextlib
 import datetime
 import inspect

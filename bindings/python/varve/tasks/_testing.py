@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """A queue in memory, which answers a producer's requests as the server does."""
-from __future__ import annotations
-
 import asyncio
 import collections
 import concurrent.futures
@@ -14,7 +12,7 @@ import json
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ._calls import Call, SharedLoop, tracking
 from ._client import QueueError, unframe
@@ -27,8 +25,7 @@ from ._run import (CurrentJob, LoopRunner, Outcome, Runner, arun, call_discard_h
                    run)
 from ._values import Message
 
-if TYPE_CHECKING:
-    from ._app import App, Task
+lazy from ._app import App, Task
 
 _CALL_SECONDS = 10
 _KEPT_ATTEMPTS = 10

@@ -8,8 +8,6 @@ In parts of the lease, counted from the sending of the last answered renewal:
     0.6    a cut of half the lease has ended, even if it began just before that renewal
     0.9    the jobs are stopped
     1      the server, which counts from the arrival, may give them to another worker"""
-from __future__ import annotations
-
 import json
 import math
 import time

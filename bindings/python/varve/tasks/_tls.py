@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Reaching a server on another machine, through a proxy that ends the TLS."""
-from __future__ import annotations
-
 import base64
 import datetime
 import os
@@ -40,7 +38,7 @@ def _wait(waiting: socket.socket, events: int, seconds: float) -> bool:
 def _await(waiting: socket.socket, events: int, deadline: float, wait: Wait) -> None:
     while not wait(waiting, events, max(deadline - time.monotonic(), 0)):
         if time.monotonic() >= deadline:
-            raise socket.timeout("timed out")
+            raise TimeoutError("timed out")
 
 
 def _connect(plain: socket.socket, target: tuple[object, ...], deadline: float, wait: Wait) -> None:

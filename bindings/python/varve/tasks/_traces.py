@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Tracebacks and stacks as text of the size that the server stores."""
-from __future__ import annotations
-
 import itertools
 import re
 import traceback

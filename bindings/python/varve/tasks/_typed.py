@@ -11,8 +11,7 @@ trip can silently change a value, so each value is stored in the first form that
 3. The same, but without the fields that still have a constant default and are no tags. pydantic
    does not validate defaults, so one such as `price: Decimal = 0` survives only by being left out.
 """
-from __future__ import annotations
-
+import annotationlib
 import collections
 import contextlib
 import dataclasses
@@ -23,7 +22,6 @@ import functools
 import inspect
 import json
 import pathlib
-import sys
 import types
 import typing
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -34,9 +32,9 @@ from ._values import Message, check_json, signature_of
 try:
     import pydantic
 except ImportError as error:
-    raise ImportError("typed=True needs pydantic: pip install 'pydantic>=2.7'") from error
-if pydantic.VERSION.startswith("1."):
-    raise ImportError("typed=True needs pydantic 2: pip install 'pydantic>=2.7'")
+    raise ImportError("typed=True needs pydantic: pip install 'pydantic>=2.14'") from error
+if [int(part) for part in pydantic.VERSION.split(".")[:2]] < [2, 14]:
+    raise ImportError("typed=True needs a newer pydantic: pip install 'pydantic>=2.14'")
 
 import pydantic_core
 
@@ -49,12 +47,9 @@ _RESULT = "return"  # its key among the annotations
 _POSITIONAL = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
 _CONSTANTS = (type(None), str, bytes, int, float, decimal.Decimal, enum.Enum, datetime.timedelta)
 _COLLECTIONS = (list, tuple, set, frozenset, dict)
-# From pydantic 2.11. A field with a `validation_alias` has no other form that can be read back.
-_BY_NAME = ({"by_name": True}
-            if "by_name" in signature_of(pydantic.TypeAdapter.validate_json).parameters else {})
-_Validator = typing.Union["pydantic.TypeAdapter[Any]", pydantic_core.SchemaValidator]
+type _Validator = pydantic.TypeAdapter[Any] | pydantic_core.SchemaValidator
 _UNDECLARED = Declared(lambda: [Any])
-_UNTYPED = (inspect.Parameter.empty, typing.NoReturn, getattr(typing, "Never", typing.NoReturn))
+_UNTYPED = (inspect.Parameter.empty, typing.NoReturn, typing.Never)
 
 
 def _parts(value: Any) -> Mapping[Any, Any] | None:
@@ -226,10 +221,8 @@ def _without_clock(schema: Any) -> Any:
 
 
 def _validator_without_clock(schema: Any) -> pydantic_core.SchemaValidator:
-    try:  # from 2.11, pydantic would take each model's own validator, with its constraints
-        return pydantic_core.SchemaValidator(_without_clock(schema), _use_prebuilt=False)
-    except TypeError:  # that version has no such option
-        return pydantic_core.SchemaValidator(_without_clock(schema))
+    # By default, pydantic would take each model's own validator, with its constraints.
+    return pydantic_core.SchemaValidator(_without_clock(schema), _use_prebuilt=False)
 
 
 def _is_wrapped(stored: Any) -> bool:
@@ -242,8 +235,8 @@ def _content(wrapped: Message) -> Any:
 
 def _validate(validator: _Validator, name: str, stored: Any) -> Any:
     try:
-        # The store sorts the keys.
-        return validator.validate_json(json.dumps(stored, sort_keys=True), **_BY_NAME)
+        # The store sorts the keys. A field with a `validation_alias` can be read back only by name.
+        return validator.validate_json(json.dumps(stored, sort_keys=True), by_name=True)
     except pydantic.ValidationError as error:
         raise TypeError(f"{name}: {_explain(error)}") from None
 
@@ -335,8 +328,8 @@ class Signature:
         function: Any = self._function
         while isinstance(function, functools.partial):
             function = inspect.unwrap(function.func)
-        if sys.version_info >= (3, 14) and inspect.isfunction(function):
-            import annotationlib  # unlike text, this finds the names of an enclosing function
+        if inspect.isfunction(function):
+            # Unlike text, this format finds the names of an enclosing function.
             annotation = annotationlib.get_annotations(
                 function, format=annotationlib.Format.FORWARDREF).get(name, annotation)
         holder = types.SimpleNamespace(__annotations__={name: annotation})

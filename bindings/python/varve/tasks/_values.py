@@ -1,17 +1,15 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The values that a job can store, checked where the caller can still see the mistake."""
-from __future__ import annotations
-
+import annotationlib
 import datetime
 import inspect
 import json
 import math
-import sys
 from collections.abc import Callable
-from typing import Any, Union
+from typing import Any
 
 Message = dict[str, Any]
-Duration = Union[float, datetime.timedelta]  # a number counts seconds
+Duration = float | datetime.timedelta  # a number counts seconds
 
 _MAX_DEPTH = 30  # the server's limit for arguments
 _MAX_ARGUMENT_JSON_BYTES = 512 << 10
@@ -33,11 +31,8 @@ def milliseconds(name: str, duration: Duration) -> int:
 
 def signature_of(function: Callable[..., Any], follow_wrapped: bool = False) -> inspect.Signature:
     """Evaluates no annotation, which may name something that only a type checker imports."""
-    if sys.version_info >= (3, 14):
-        import annotationlib
-        return inspect.signature(function, follow_wrapped=follow_wrapped,
-                                 annotation_format=annotationlib.Format.STRING)
-    return inspect.signature(function, follow_wrapped=follow_wrapped)
+    return inspect.signature(function, follow_wrapped=follow_wrapped,
+                             annotation_format=annotationlib.Format.STRING)
 
 
 def check_json(name: str, value: Any, depth: int = 1) -> int:

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """What the main thread does about the runs in the seats: it finds where they hang, says how their
 processes died, and ends those that are to be stopped."""
-from __future__ import annotations
-
 import selectors
 import sys
 import time

@@ -6,8 +6,6 @@ thread runs no task: it replaces slots, kills those past their timeout, explains
 (_watch.py), reports problems (_health.py), and keeps a temporary server on standby. With threads,
 the worker is itself the process that runs the jobs, and is replaced by executing its command again.
 On another machine than the server's, the slots connect through _relay.py."""
-from __future__ import annotations
-
 import argparse
 import contextlib
 import io
@@ -17,7 +15,7 @@ import signal
 import sys
 import threading
 import time
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
 
 from ._address import Address
 from ._announcer import Framework
@@ -31,8 +29,7 @@ from ._process import SIGNALS, WATCH_SECONDS, Child, Command, Life, reset_signal
 from ._slot import Crew, Retirement, Slot
 from ._watch import Watch
 
-if TYPE_CHECKING:
-    from ._relay import Relay
+lazy from ._relay import Relay  # which needs ssl
 
 _RETRY_SECONDS = 2  # between the starts of a process whose lifespan fails
 _FAILING = "a process cannot start, because its lifespan fails; the log has the error"
@@ -111,8 +108,7 @@ class Worker:
                 *app._server_options])
         self._relay: Relay | None = None
         if not isinstance(app._address, Address):
-            from . import _relay  # which needs ssl
-            self._relay = _relay.Relay(app._address, self._slots + self._spares, self._stop_jobs)
+            self._relay = Relay(app._address, self._slots + self._spares, self._stop_jobs)
 
     def _stop_jobs(self, slot: Slot) -> None:
         """On the relay's thread, when the slot's lease ends."""

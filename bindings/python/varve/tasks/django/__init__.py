@@ -2,8 +2,6 @@
 """A backend for Django's Tasks framework; see docs/guide/web.md.
 
 A job has the path of its Django task as its name, and the arguments `args` and `kwargs`."""
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import datetime

@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The App behind a backend, which knows when Django's tests are running."""
-from __future__ import annotations
-
 import contextlib
 import functools
 import sys

@@ -6,8 +6,6 @@ runs. One more callback then stores that Commit's jobs. Django drops the callbac
 or `atomic` block that rolls back, and with it the job.
 
 The blocks that a TestCase puts around each test do not count as a transaction."""
-from __future__ import annotations
-
 import functools
 import itertools
 from collections.abc import Callable, Iterator, Sequence

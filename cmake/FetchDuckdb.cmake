@@ -3,9 +3,9 @@
 #   cmake -D DIRECTORY=... -P FetchDuckdb.cmake
 # Does nothing if the pinned version is already there. Fails with a message if it is unavailable.
 cmake_minimum_required(VERSION 4.4)
-set(version 2.0.0-r.1)
-set(x86_64 x64 d157576509429c3ea85b0240064a778a164606273fe8eadae0f41e907bfd8f06b815ed8e55c826d211ad9facb23468544550f366594c213105f7ccdda3abacb1)
-set(aarch64 arm64 57ea0e59563caaaeede5487e8fc1dffa2c1be292f1d86b3102ca35a0604feee6dfdfc40dd451a83dc949f01c99a1bf9970b7520e0c254bb4146cc07da670a2d8)
+set(version 2.0.1-r.2)
+set(x86_64 x64 bdb6a4ce55db9905cd3ceb972e7a8e5f95784d71eebf90eab0f8c4e4735f8f2195363141603d5a6a8048234e6313b2a0f72384e8817ae0faf898ef796871b9a0)
+set(aarch64 arm64 ca0ed2fb31018efaa5a3bdb180e869975ef312e1a6c37d26857499fcfd52a54c23a019b2d5611424837230225b8296d4d39c3087532b250eee02eede1e6ac8cd)
 
 set(stamp "${DIRECTORY}/duckdb-${version}")
 if(EXISTS "${stamp}" AND EXISTS "${DIRECTORY}/libduckdb.so")

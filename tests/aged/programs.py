@@ -138,4 +138,4 @@ def embedder(program, path, env=None):
 def oracle(format_name, path, *options):
     """The lines of the reader that was written from the specification alone."""
     script = TESTS / f"oracle/read_{format_name}.py"
-    return json_lines(run("python3", "-B", script, path, *options))
+    return json_lines(run(sys.executable, "-B", script, path, *options))

@@ -8,7 +8,7 @@
 NAME is a schema's file name without ".json". With --lines every line is a document; with --pairs
 every line is a schema's name, a tab and a document. Keys that the schema does not name are refused
 too, so that what is printed stays documented. Prints the number of documents; exit code 1 and the
-first fault if one does not fit, 77 without python3-jsonschema."""
+first fault if one does not fit, 77 without the module jsonschema."""
 import json
 import pathlib
 import sys
@@ -18,7 +18,7 @@ warnings.simplefilter("ignore", DeprecationWarning)
 try:
     import jsonschema
 except ImportError:
-    print("python3-jsonschema is not installed", file=sys.stderr)
+    print("the module jsonschema is not installed", file=sys.stderr)
     sys.exit(77)
 
 SCHEMAS = pathlib.Path(__file__).resolve().parents[2] / "docs" / "json-schema"

@@ -21,7 +21,6 @@ import reference
 from shell import Shell, in_background, is_complete
 from terminal import Failure, answers_in
 
-SYSTEM_PYTHON = "python3"  # the oracles need Debian's modules
 # For the needs that a program's presence does not satisfy.
 PROBES = {
     "curl": "curl --json '{}' --version",
@@ -34,7 +33,7 @@ PROBES = {
 def make_sample(root, directory):
     """What scripts/quickstart makes: an archive, and a copy with one flipped bit."""
     def oracle(script, *arguments):
-        subprocess.run([SYSTEM_PYTHON, "-B", root / "tests/oracle" / script, *arguments],
+        subprocess.run([sys.executable, "-B", root / "tests/oracle" / script, *arguments],
                        check=True, stdout=subprocess.DEVNULL)
 
     oracle("make_jss.py", "--out", directory / "archive", "--segments", "3", "--events", "6000",
@@ -118,7 +117,7 @@ class PageRun:
 
     def has(self, block, needs):
         for name in needs:
-            module = shlex.join([self.options.python, "-c", f"import {name}"])
+            module = shlex.join([sys.executable, "-c", f"import {name}"])
             test = module if block.language == "python" else f"command -v {name} || {module}"
             test = PROBES.get(name, test)
             if not (any((path / f"{name}.so").exists() for path in self.options.path)
@@ -164,7 +163,7 @@ class PageRun:
                 return
             source = self.shell.home / self.page.path.name
             source.write_text(self.shell.localized(programs.python(self.page)), encoding="utf-8")
-            words = [self.options.python, str(source)]
+            words = [sys.executable, str(source)]
         elif self.options.guide:
             words = [str(self.options.guide), self.page.name, first.language]
         else:
@@ -209,7 +208,10 @@ class PageRun:
 def environment(options, scratch):
     (scratch / "bin").mkdir()
     (scratch / "bin/varve").symlink_to(options.varve)
-    (scratch / "bin/python3").symlink_to(SYSTEM_PYTHON)
+    # Through a symbolic link, the interpreter would not find its virtual environment.
+    python = scratch / "bin/python3"
+    python.write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} "$@"\n')
+    python.chmod(0o755)
     result = {name: value for name, value in os.environ.items()
               if not re.fullmatch(r"(?i)\w+_proxy|AWS_\w+|\w+_API_KEY", name)}
     result |= {"ROOT": str(options.root), "PYTHONDONTWRITEBYTECODE": "1", "LC_ALL": "C.UTF-8"}
@@ -231,7 +233,6 @@ def parse_arguments():
     parser.add_argument("--guide", type=path, help="the program built from programs.py's output")
     parser.add_argument("--path", type=path, action="append", default=[],
                         help="a directory with the Python package or a loadable extension")
-    parser.add_argument("--python", default=sys.executable, help="runs the Python blocks")
     parser.add_argument("--no-skip", action="store_true", help="a skipped block is a failure")
     return parser.parse_intermixed_args()
 

@@ -4,6 +4,7 @@
 import pathlib
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 
@@ -12,7 +13,7 @@ EVENTS = 3000
 _MADE = tempfile.TemporaryDirectory()
 ARCHIVE = pathlib.Path(_MADE.name, "archive")
 subprocess.run(
-    ["python3", "-B", ROOT / "tests/oracle/make_jss.py", "--out", ARCHIVE, "--active-tail"]
+    [sys.executable, "-B", ROOT / "tests/oracle/make_jss.py", "--out", ARCHIVE, "--active-tail"]
     + ["--events", str(EVENTS), "--events-per-block", "128", "--rate", "0.01"],
     check=True,
     stdout=subprocess.DEVNULL,

@@ -6,6 +6,7 @@ import pathlib
 import signal
 import sqlite3
 import subprocess
+import sys
 import unittest
 import warnings
 
@@ -31,7 +32,7 @@ class CommandTest(ArchiveTest):
 
     def generated(self, format: str, *options: str) -> pathlib.Path:
         writer, path = ROOT / f"tests/oracle/make_{format}.py", self.scratch / format
-        subprocess.check_output(["python3", "-B", writer, "--out", path, *options])
+        subprocess.check_output([sys.executable, "-B", writer, "--out", path, *options])
         return path
 
 

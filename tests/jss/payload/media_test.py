@@ -6,6 +6,7 @@ import json
 import pathlib
 import sqlite3
 import subprocess
+import sys
 import unittest
 
 import varve
@@ -131,7 +132,7 @@ class Media(unittest.TestCase):
         sample, copy = scratch() / "sample", scratch() / "copy"
         script = pathlib.Path(__file__).resolve().parents[2] / "oracle/make_jss.py"
         subprocess.check_output(
-            ["python3", "-B", script, "--out", sample, "--varied"]
+            [sys.executable, "-B", script, "--out", sample, "--varied"]
         )
         counts = "count(images ->> 4), count(video), count(labels), sum(text like '%Москва%')"
         self.assertNotIn(0, sql(sample, "sqlite", f"select {counts} from posts")[0])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""`to_pandas` and the packaged DuckDB extension. tests/install/wheels runs this on each Python."""
+"""`to_pandas` and the packaged DuckDB extension."""
 
 import duckdb
 import pandas

@@ -27,7 +27,7 @@ FEED = ("curl -s 'http://127.0.0.1:8481/xrpc/app.bsky.feed.getFeedSkeleton"
 class Machine:
     """The booted root."""
 
-    def __enter__(self) -> "Machine":
+    def __enter__(self) -> Machine:
         self.nspawn = subprocess.Popen(
             ["systemd-nspawn", "--quiet", "--boot", "--private-network", "--register=no",
              "--keep-unit", "--console=passive", "--directory", ROOT])

@@ -42,7 +42,7 @@ func main() {
 }
 """
 RUST = """use std::ffi::c_void;
-extern "C" {
+unsafe extern "C" {
     fn varve_wal_open(path: *const u8, log: *mut *mut c_void, error: *mut c_void) -> i32;
 }
 pub fn open() -> i32 {
@@ -50,7 +50,7 @@ pub fn open() -> i32 {
     unsafe { varve_wal_open(b"outbox\\0".as_ptr(), &mut log, std::ptr::null_mut()) }
 }
 """
-CMAKE = """cmake_minimum_required(VERSION 3.25)
+CMAKE = """cmake_minimum_required(VERSION 4.4)
 project(program C)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(VARVE REQUIRED IMPORTED_TARGET PACKAGE)
@@ -129,7 +129,7 @@ class PkgConfig(unittest.TestCase):
 
     @unittest.skipUnless(works("go", "version"), "Go is not installed")
     def test_go_links_each_package(self):
-        self.write("go.mod", "module outbox\ngo 1.19\n")
+        self.write("go.mod", "module outbox\ngo 1.27\n")
         # Go's cache would remember the flags of another prefix.
         for package in PACKAGES:
             self.write("main.go", GO.replace("PACKAGE", package) + f"// {self.directory}\n")
@@ -144,8 +144,8 @@ class PkgConfig(unittest.TestCase):
         for package in PACKAGES:
             flags = [f"-lstatic={package}" if flag == f"-l{package}" else flag
                      for flag in self.flags(package) if flag[:2] in ("-L", "-l")]
-            self.run_here("rustc", "--edition=2021", "--crate-type=rlib", "sys.rs", *flags)
-            self.run_here("rustc", "--edition=2021", "main.rs", "--extern=sys=libsys.rlib", "-o",
+            self.run_here("rustc", "--edition=2024", "--crate-type=rlib", "sys.rs", *flags)
+            self.run_here("rustc", "--edition=2024", "main.rs", "--extern=sys=libsys.rlib", "-o",
                           "program", *(flag for flag in flags if flag.startswith("-L")))
             self.expect_a_log_from("program")
 

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Makes every call of varve/log.hpp, and prints "2 hello, 2 hello".
-#include <fmt/format.h>
-
 #include <array>
 #include <cstdio>
+#include <format>
 #include <varve/log.hpp>
 
 namespace {
@@ -15,14 +14,14 @@ varve::Result<void> run() {
   VARVE_TRY(log.truncate_from(3));
   VARVE_TRY(log.drop_before(2));
   VARVE_TRY(log.for_each(0, [](std::uint64_t number, std::string_view record) {
-    std::fputs(fmt::format("{} {}, ", number, record).c_str(), stdout);
+    std::fputs(std::format("{} {}, ", number, record).c_str(), stdout);
   }));
 
   VARVE_ASSIGN(auto consumer, varve::Consumer::open("log", "printer"));
   VARVE_TRY(consumer.skip_damage());
   VARVE_ASSIGN(const auto batch, consumer.read_batch(10));
   for (const varve::LogRecord& record : batch) {
-    std::puts(fmt::format("{} {}{}", record.number, record.payload, log.warning()).c_str());
+    std::puts(std::format("{} {}{}", record.number, record.payload, log.warning()).c_str());
   }
   VARVE_TRY(consumer.commit());
   VARVE_TRY(log.drop_consumed());

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 # Builds the source PROGRAM with one FORMAT of Varve, which is installed or else fetched from SOURCE.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 if(PROGRAM MATCHES "\\.c$")
   project(small C)
   set(component c)

@@ -9,10 +9,22 @@ x-client: &client
 
 services:
   db:
-    image: docker.io/library/postgres:15
+    image: docker.io/library/postgres:19
     restart: unless-stopped
     environment: {POSTGRES_USER: app, POSTGRES_PASSWORD: "${DB_PASSWORD:-app}"}
-    volumes: [database:/var/lib/postgresql/data]
+    # A dump shows that there has been a database. An empty one would lack its rows, and within a week
+    # its dumps would replace the good ones.
+    command:
+      - sh
+      - -ec
+      - |
+        if [ ! -e "$$PGDATA/PG_VERSION" ] && [ "${NEW_DATABASE:-}" != yes ] && ls /backups/*.dump 2>/dev/null; then
+          echo "There are dumps, but no database of this version. Upgrade the old one as upgrade.yaml says."
+          echo "If it is lost, start db and backup with NEW_DATABASE=yes, and restore one of these dumps."
+          exit 1
+        fi
+        exec docker-entrypoint.sh postgres
+    volumes: [database:/var/lib/postgresql, "backups:/backups:ro"]
     healthcheck: {test: pg_isready --host 127.0.0.1, interval: 5s, start_period: 5m}
   feed:
     <<: *client
@@ -28,7 +40,7 @@ services:
       test: python -c "import urllib.request as u; u.urlopen('http://127.0.0.1:9482/healthz')"
   backup:
     <<: *client
-    image: docker.io/library/postgres:15
+    image: docker.io/library/postgres:19
     # A dump at each start and each day, kept for a week. It waits until the feed has made its tables.
     command: >-
       sh -c 'umask 077; cd /backups && while :; do psql -Atc "table varve_gaps limit 0" && pg_dump -Fc -f new

@@ -56,20 +56,21 @@ class Podman:
 
 
 class Project:
-    """`images` has the stand-in for each image of a registry, and `base` that for Debian's."""
+    """`images` has the stand-in for each image that the file names, and `bases` for each that
+    Varve's Dockerfile names in an argument."""
 
-    def __init__(self, podman, reader, directory, base, images):
+    def __init__(self, podman, reader, directory, bases, images):
         self.podman, self.reader, self.directory = podman, reader, directory
-        self.base, self.images = base, images
+        self.bases, self.images = bases, images
         self.name = directory.name
         self.services = {}
 
-    def read(self, **variables):
-        text = subprocess.check_output([self.reader, "config", "--format", "json"], text=True,
-                                       cwd=self.directory, env=os.environ | variables)
+    def read(self, file="compose.yaml", **variables):
+        text = subprocess.check_output([self.reader, "--file", file, "config", "--format", "json"],
+                                       text=True, cwd=self.directory, env=os.environ | variables)
         self.services = json.loads(text.replace("$$", "$"))["services"]
         for name, service in self.services.items():
-            assert service.keys() <= KNOWN_KEYS and "healthcheck" in service, name
+            assert service.keys() <= KNOWN_KEYS, name
 
     def ordered(self):
         return sorted(self.services, key=lambda name: "depends_on" in self.services[name])
@@ -83,7 +84,7 @@ class Project:
     def build(self, version):
         for name in self.ordered():
             if build := self.services[name].get("build"):
-                arguments = build.get("args", {}) | {"BASE": self.base}
+                arguments = build.get("args", {}) | self.bases
                 words = [f"--build-arg={key}={value}" for key, value in arguments.items()]
                 for alias, source in build.get("additional_contexts", {}).items():
                     image = self.image(source.removeprefix("service:"), version)
@@ -117,6 +118,16 @@ class Project:
         self.podman.run("--detach", "--name", self.container(name), *words,
                         self.image(name, version), *service.get("command") or [])
 
+    def run_to_end(self, name, version):
+        """Runs a service that is expected to end. Returns its exit code and its output."""
+        self.start(name, version)
+        container = self.container(name)
+        state = ("inspect", "--format", "{{.State.Running}}", container)
+        wait_until(lambda: self.podman(*state) == "false", f"{name} has ended")
+        result = int(self.podman("wait", container)), self.podman("logs", container)
+        self.podman("rm", container)
+        return result
+
     def stop(self, name):
         """The service must end within its grace period, without being killed."""
         grace = seconds(self.services[name].get("stop_grace_period", "10s"))
@@ -126,12 +137,12 @@ class Project:
         self.podman("rm", self.container(name))
 
     def up(self, version, only=None):
-        """Replaces the running services one after the other, and waits until all are healthy."""
+        """Replaces the running services one after the other, and waits until they are healthy."""
         for name in only or self.ordered():
             if self.podman.attempt("container", "exists", self.container(name)).returncode == 0:
                 self.stop(name)
             self.start(name, version)
-        for name in self.services:
+        for name in only or self.services:
             wait_until(lambda name=name: self.is_healthy(name), f"{name} is healthy")
 
     def down(self):

@@ -1,32 +1,19 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Every step of CI and every part of a slow check: its command, its files and its cost.
+"""Every step of CI and every part of a slow check: its command, its needs and its cost.
 
 Costs are processor minutes on a 2.0 GHz Xeon without any cache. They are estimates, and each run
 prints the real ones.
 """
 
 import dataclasses
-import sys
 
-from baseline import ROOT
-
-from checks.mutations import CATALOGUE, Mutant, mutants_of
+from checks.mutations import CATALOGUE, mutants_of
 from checks.part import Need, Part
+from checks.products import PRODUCTS
 
 VARVE = "build/dev/tools/varve/varve"
 PYTHON = "python3 -B"
-FORMATS = "src/arena src/kladde src/tay src/jss"
-CORE = "src/base src/io src/model src/engine"
-PRODUCT = "src include tools bindings"
-MODULES = " ".join(sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("*/*/modules.cmake")))
-BUILD_FILES = f"CMakeLists.txt CMakePresets.json cmake pyproject.toml src/CMakeLists.txt {MODULES}"
-# The folders that start threads or guard state with locks.
-THREADED = (
-    "src/base src/io src/arena/write src/arena/log src/jss/read src/kladde/read src/tay/queue "
-    "src/store src/http src/serve src/explorer src/remote src/mirror src/record src/feed "
-    "src/encoders/parquet src/encoders/clickhouse tools/varve/cli tools/varve/terminal "
-    "tools/varve/verbs/write src/gateway"
-)
+CTEST = "ctest --preset dev -j $(nproc) --no-tests=error"
 # The first seed of fresh lives: 28 bits of the commit's hash, unless a failed run is repeated.
 FRESH_SEEDS = (
     'export VARVE_LIFE_FIRST="${VARVE_LIFE_FIRST:-$((0x$(git rev-parse HEAD | cut -c 1-7)))}"; '
@@ -37,254 +24,222 @@ DATA_PYTHON = Need("scripts/data-python", 2)
 WITH_RCLONE = "PATH=$PWD/build/data-python/rclone/bin:$PATH"
 PAGES = Need("scripts/packages pages", 1)
 WARM = Need("scripts/warm", 6)
-# What each test program adds to the sanitized library.
-SANITIZED_PROGRAM_MINUTES = {"test_life": 3.0, "test_kladde": 2.0, "test_serve": 2.0}
+# What each test program adds to a build.
+PROGRAM_MINUTES = {"test_life": 3.0, "test_kladde": 2.5, "test_serve": 2.0}
 OTHER_PROGRAM_MINUTES = 1.0
 
 
-def part(name: str, command: str, paths: str, minutes: float | None, *needs: Need) -> Part:
-    return Part(name, command, tuple(paths.split()), minutes, needs)
+def part(name: str, command: str, *needs: Need, minutes: float = 0) -> Part:
+    return Part(name, command, needs, minutes)
 
 
-def built(*targets: str) -> Need:
-    """Costs nothing in CI, where the suite has built it."""
+def built(*targets: str, minutes: float = 0) -> Need:
     build = f"cmake --build --preset dev --parallel $(nproc) --target {' '.join(targets)}"
-    return Need(f"cmake --preset dev >/dev/null && {build}")
+    return Need(f"cmake --preset dev >/dev/null && {build}", minutes)
 
 
-TOOL = built("varve_tool")
+TOOL = built("varve_tool", minutes=25)
 EVERYTHING = built("all")
-SANITIZED_TOOL = Need("scripts/sanitized build varve_tool", 26)
+SANITIZED_TOOL = Need("scripts/sanitized build varve_tool", 28)
 
 
-def sanitized_programs(programs: set[str]) -> list[Need]:
-    needs = [SANITIZED_TOOL]
-    for program in sorted(programs):
-        minutes = SANITIZED_PROGRAM_MINUTES.get(program, OTHER_PROGRAM_MINUTES)
-        needs.append(Need(f"scripts/sanitized build {program}", minutes))
-    return needs
+def minutes_to_build(program: str) -> float:
+    return PROGRAM_MINUTES.get(program, OTHER_PROGRAM_MINUTES)
 
 
-SUITE = part("suite", "scripts/test", "", 70)
-CLANG = part(
-    "clang", "build/sanitized/build/asan/tools/varve/varve --version", "", 0, SANITIZED_TOOL
-)
+def programs(*names: str) -> list[Need]:
+    return [TOOL, *(built(name, minutes=minutes_to_build(name)) for name in names)]
+
+
+def sanitized_programs(*names: str) -> list[Need]:
+    needs = (Need(f"scripts/sanitized build {name}", minutes_to_build(name)) for name in names)
+    return [SANITIZED_TOOL, *needs]
+
+
+SUITE = part("suite", "scripts/test", minutes=75)
+CLANG = part("clang", "build/sanitized/build/asan/tools/varve/varve --version", SANITIZED_TOOL)
+# What CI always runs, besides TIDY and FRESH_LIVES.
+FIXED = [
+    part("format", "scripts/format --check", minutes=0.5),
+    part("lint", "scripts/lint", minutes=0.5),
+    SUITE,
+    CLANG,
+    part("corpora", "scripts/fuzz --check --sanitized --seconds 0", SANITIZED_TOOL, minutes=3.5),
+]
+# clang-tidy is about 15 % faster with its heap in huge pages. The cost is that of all files.
+TIDY = part("tidy", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1 scripts/tidy --changed", minutes=40)
 FRESH_LIVES = part(
     "fresh-lives",
     f"{FRESH_SEEDS} VARVE_LIFE_SEEDS=2 timeout 900 build/dev/tests/test_life --gtest_brief=1 "
     "--gtest_filter='*.Keep*:ListingLife.Undoes*:*/Life.EveryReader*-*Postgres'",
-    "",
-    1,
-    built("test_life"),
-)
-FIXED = [
-    part("format", "scripts/format --check", "", 0.5),
-    part("lint", "scripts/lint", "", 0.5),
-    SUITE,
-    FRESH_LIVES,
-    CLANG,
-    part("corpora", "scripts/fuzz --check --sanitized --seconds 0", "", 3.5, SANITIZED_TOOL),
-]
-# A change to one of these makes clang-tidy read all files again.
-TIDY_SETTINGS = {".clang-tidy", "scripts/tidy", "scripts/baseline.py"}
-# clang-tidy is about 15 % faster with its heap in huge pages.
-TIDY = part(
-    "tidy",
-    "GLIBC_TUNABLES=glibc.malloc.hugetlb=1 scripts/tidy --changed",
-    f"{PRODUCT} tests bench fuzz examples {' '.join(sorted(TIDY_SETTINGS))}",
-    28,
+    built("test_life"),  # it costs nothing after the suite
+    minutes=1,
 )
 # The checks that use a build with a sanitizer.
-SANITIZED_CHECKS = ("corpora", "sanitizers", "mutants")
+SANITIZED_CHECKS = ("clang", "corpora", "sanitizers", "mutants")
 
 
 @dataclasses.dataclass(frozen=True)
 class Folder:
-    """A folder of tests/. Its part covers that folder, its namesake in src/, and `also`."""
+    """A folder of tests/."""
 
     minutes: float
     programs: tuple[str, ...] = ()
-    also: str = ""
 
 
 SANITIZED_FOLDERS = {
-    "base": Folder(0.3, ("test_base",)),
-    "io": Folder(0.3, ("test_io",)),
-    "sim": Folder(0.4, ("test_io",)),
-    "model": Folder(0.2, ("test_model",), "include"),
-    "engine": Folder(0.2, ("test_model",)),
-    "arena": Folder(4.5, ("test_arena",)),
-    "kladde": Folder(10, ("test_kladde",), "include"),
-    "tay": Folder(4, ("test_tay",)),
-    "jss": Folder(4.5, ("test_jss",)),
-    "store": Folder(5, ("test_store",), "src/absent src/detect"),
-    "backup": Folder(2.5, ("test_store",), "src/store/backup src/engine/backup"),
+    "base": Folder(0.5, ("test_base",)),
+    "io": Folder(0.7, ("test_io",)),
+    "sim": Folder(0.5, ("test_io",)),
+    "model": Folder(0.3, ("test_model",)),
+    "engine": Folder(0.3, ("test_model",)),
+    "arena": Folder(6, ("test_arena",)),
+    "kladde": Folder(16, ("test_kladde",)),
+    "tay": Folder(8, ("test_tay",)),
+    "jss": Folder(7, ("test_jss",)),
+    "store": Folder(8, ("test_store",)),
+    "backup": Folder(5, ("test_store",)),
     "encoders": Folder(1, ("test_store",)),
-    "exports": Folder(4, ("test_store", "test_life"), "src/database"),
+    "exports": Folder(9, ("test_store", "test_life")),
     "database": Folder(1, ("test_database",)),
-    "serve": Folder(2, ("test_serve",)),
+    "serve": Folder(3, ("test_serve",)),
     "http": Folder(0.5, ("test_serve",)),
-    "remote": Folder(2, ("test_serve",)),
+    "remote": Folder(4, ("test_serve",)),
     "mirror": Folder(2, ("test_serve",)),
-    "record": Folder(8, ("test_serve",)),
-    "accounts": Folder(2, ("test_serve",), "src/record"),
-    "feed": Folder(4, ("test_serve", "test_life")),
+    "record": Folder(11, ("test_serve",)),
+    "accounts": Folder(4, ("test_serve",)),
+    "feed": Folder(14, ("test_serve", "test_life")),
     "explorer": Folder(1, ("test_serve",)),
-    "cli": Folder(8, ("test_cli",), "tools/varve src/query"),
-    "damage": Folder(4, ("test_damage",), f"src/engine {FORMATS}"),
-    "repair": Folder(12, ("test_damage",), "src/store/repair src/engine/replace src/engine/fill"),
-    "exhaustive": Folder(0.3, ("test_exhaustive",), "tests/sim"),
-    "metamorphic": Folder(0.5, ("test_metamorphic",), "src/store"),
-    "process": Folder(2, ("test_process",), "src/base src/io include"),
-    "life": Folder(16, ("test_life",), "src/store src/record src/feed"),
-    "docs": Folder(4, ("test_docs",), "tools/varve"),
-    "queue": Folder(3.5, (), "src/tay/queue src/gateway"),
-    "aged": Folder(3.5, (), "tools/varve"),
-    "capi": Folder(0.5, (), "bindings/c"),
-    "python": Folder(1, (), "tools/varve/terminal"),
-    "engines": Folder(5),
-    "handing_on": Folder(0.3, (), "src/encoders/clickhouse"),
+    "cli": Folder(9, ("test_cli",)),
+    "damage": Folder(6, ("test_damage",)),
+    "repair": Folder(16, ("test_damage",)),
+    "exhaustive": Folder(0.3, ("test_exhaustive",)),
+    "metamorphic": Folder(0.5, ("test_metamorphic",)),
+    "process": Folder(4, ("test_process",)),
+    "life": Folder(18, ("test_life",)),
+    "docs": Folder(4, ("test_docs",)),
+    "queue": Folder(7),
+    "aged": Folder(6),
+    "capi": Folder(0.5),
+    "python": Folder(1),
+    "engines": Folder(6),
+    "handing_on": Folder(0.3),
+}
+# Each product has a part of the folder `life`: its share of the time, and the option for ctest.
+SANITIZED_LIVES = {
+    "log": (0.25, "-R Log"),
+    "documents": (0.15, "-R Document"),
+    "queue": (0.15, "-R Queue"),
+    "feed": (0.45, "-E 'Log|Document|Queue'"),
 }
 
 
 def sanitizers() -> list[Part]:
-    parts = []
+    parts = [part("sanitizers:threads", "scripts/checks/races --quick", minutes=18)]
     for name, folder in SANITIZED_FOLDERS.items():
-        own = f"src/{name}" if (ROOT / "src" / name).is_dir() else ""
-        paths = f"tests/{name} {own} {folder.also}"
-        command = f"scripts/sanitized test {name}"
-        needs = sanitized_programs(set(folder.programs)) + ([WARM] if name == "engines" else [])
-        parts.append(part(f"sanitizers:{name}", command, paths, folder.minutes, *needs))
-    threaded = f"{THREADED} scripts/checks/races"
-    return [
-        part("sanitizers:threads", "scripts/checks/races --quick", threaded, 16),
-        *parts,
-        part("sanitizers:races", "scripts/checks/races", threaded, None),
-    ]
-
-
-def minutes_to_kill(mutant: Mutant) -> float:
-    """A random life may need many seeds, and one of an archive is slow."""
-    if mutant.killer.startswith("test_life:ArchiveLife"):
-        return 2
-    return 0.8 if mutant.program == "test_life" else 0.2
+        needs = sanitized_programs(*folder.programs) + ([WARM] if name == "engines" else [])
+        shares = {name: (1.0, "")}
+        if name == "life":
+            shares = {f"life-{product}": share for product, share in SANITIZED_LIVES.items()}
+        for title, (share, option) in shares.items():
+            command = f"scripts/sanitized test {name} {option}"
+            minutes = share * folder.minutes
+            parts.append(part(f"sanitizers:{title}", command, *needs, minutes=minutes))
+    return parts
 
 
 def mutants() -> list[Part]:
+    parts, every_mutant = [], mutants_of(*CATALOGUE)
+    for name, product in PRODUCTS.items():
+        own = [mutant for mutant in every_mutant if product.has_mutants_of(mutant.file)]
+        # A random life may need many seeds.
+        minutes = sum(0.7 if mutant.program == "test_life" else 0.12 for mutant in own)
+        needs = sanitized_programs(*sorted({mutant.program for mutant in own}))
+        parts.append(part(f"mutants:{name}", f"scripts/mutants {name}", *needs, minutes=minutes))
+    return parts
+
+
+def proofs() -> list[Part]:
+    return [
+        part(
+            f"proofs:{name}",
+            f"scripts/prove --short {product.format}",
+            *programs(f"test_{product.format}", "test_damage", "test_metamorphic"),
+            minutes=8,
+        )
+        for name, product in PRODUCTS.items()
+    ]
+
+
+@dataclasses.dataclass(frozen=True)
+class Life:
+    tests: str
+    unit: str  # STEPS or SEEDS
+    full_size: int  # in the release run
+    short_size: int  # in a product's tier
+    short_minutes: float
+
+
+LIVES = {
+    "feed": Life("FeedLife.Keeps*Sqlite", "SEEDS", 300, 15, 3),
+    "log": Life("LogLife.KeepsTheRules*", "STEPS", 100_000, 10_000, 4),
+    "archive": Life("*ArchiveLife.Keeps*-*Postgres", "STEPS", 100_000, 12_000, 3),
+    "postgres": Life("*Life.Keeps*Postgres", "SEEDS", 30, 3, 2),
+    "consumers": Life("LogLife.KeepsThem*", "STEPS", 30_000, 10_000, 4),
+    "document": Life("LifeOfADocument.Keeps*", "STEPS", 100_000, 40_000, 3),
+    "queue": Life("QueueLives.Keep*", "STEPS", 100_000, 40_000, 3),
+    "readers": Life("*/Life.EveryReader*", "SEEDS", 40, 30, 3),
+    "listing": Life("ListingLife.Undoes*", "SEEDS", 40, 40, 0.3),
+}
+# Each of their parts uses one core. LIVES has the longest first, so that they end together.
+CONCURRENT_CHECKS = ("lives", "long-lives")
+
+
+def lives(is_long: bool) -> list[Part]:
     parts = []
-    for file in CATALOGUE:
-        own = mutants_of(file)
-        name = file.relative_to(ROOT).as_posix()
-        paths = " ".join([name, *sorted({mutant.file for mutant in own})])
-        minutes = sum(map(minutes_to_kill, own))
-        needs = sanitized_programs({mutant.program for mutant in own})
-        command = f"scripts/mutants {name}"
-        parts.append(part(f"mutants:{file.stem}", command, paths, minutes, *needs))
+    for name, life in LIVES.items():
+        run = "build/dev/tests/test_life --gtest_filter="
+        if name == "postgres":
+            run = f"{PYTHON} tests/life/with_postgres.py build/dev/tests/test_life "
+        size = life.full_size if is_long else life.short_size
+        command = f"{FRESH_SEEDS} VARVE_LIFE_{life.unit}={size} {run}'{life.tests}'"
+        title = f"long-lives:{name}" if is_long else f"lives:{name}"
+        minutes = life.short_minutes * size / life.short_size
+        parts.append(part(title, command, *programs("test_life"), minutes=minutes))
     return parts
 
 
 def tools() -> list[Part]:
-    def tool(name: str, command: str, paths: str, minutes: float, *needs: Need) -> Part:
-        return part(f"tools:{name}", command, paths, minutes, *needs)
+    def tool(name: str, command: str, *needs: Need, needs_shared: bool = False) -> Part:
+        return Part(f"tools:{name}", command, needs, needs_shared=needs_shared)
 
-    ctest = "ctest --preset dev -j $(nproc) --no-tests=error"
-    kaitai = tool(
-        "kaitai",
-        f'tests/docs/kaitai/run {VARVE} "$VARVE_SHARED_DIR"',
-        "tests/docs/kaitai docs/formats",
-        1,
-        TOOL,
-    )
+    extension = "build/dev/bindings/duckdb/varve.duckdb_extension"
+    kaitai = f'tests/docs/kaitai/run {VARVE} "$VARVE_SHARED_DIR"'
     return [
-        tool(
-            "quickstart",
-            "scripts/quickstart",
-            f"scripts/quickstart scripts/demonstrate {BUILD_FILES}",
-            1,
-            EVERYTHING,
-        ),
-        tool(
-            "quick",
-            "scripts/test --quick python -R '^python\\.commands$'",
-            f"scripts/test bindings {BUILD_FILES}",
-            10,
-        ),
-        tool(
-            "cache",
-            "tests/install/shared_objects.py",
-            f"tests/install/shared_objects.py {BUILD_FILES}",
-            1,
-            TOOL,
-            DATA_PYTHON,
-        ),
-        tool("install", "tests/install/run", f"tests/install include {BUILD_FILES}", 5, EVERYTHING),
-        tool("headers", built("header_check").command, "include", 2),
-        tool(
-            "wheel",
-            "tests/python/consumers/run build/dev/bindings/duckdb/varve.duckdb_extension",
-            "tests/python/consumers bindings/python bindings/duckdb src/encoders/arrow "
-            "scripts/dist pyproject.toml",
-            8,
-            EVERYTHING,
-            DATA_PYTHON,
-        ),
-        tool(
-            "instructions",
-            f"tests/instructions/run {VARVE}",
-            f"tests/instructions {CORE} {FORMATS}",
-            2,
-            TOOL,
-        ),
-        tool(
-            "queue",
-            f"tests/queue/run {VARVE}",
-            "tests/queue src/tay/queue src/gateway bindings/python/varve/tasks",
-            7,
-            TOOL,
-            DATA_PYTHON,
-        ),
-        tool(
-            "wagtail",
-            f"tests/queue/wagtail {VARVE}",
-            "tests/queue/wagtail tests/queue/environment tests/queue/test_wagtail.py "
-            "bindings/python/varve/tasks docs/guide/web.md",
-            3,
-            TOOL,
-        ),
-        tool("browser", f"tests/browser/run {VARVE}", "tests/browser src/explorer", 3, TOOL, PAGES),
+        tool("quickstart", "scripts/quickstart", EVERYTHING),
+        tool("quick", "scripts/test --quick python -R '^python\\.commands$'"),
+        tool("cache", "tests/install/shared_objects.py", TOOL, DATA_PYTHON),
+        tool("install", "tests/install/run", EVERYTHING),
+        tool("headers", built("header_check").command),
+        tool("wheel", f"tests/python/consumers/run {extension}", EVERYTHING, DATA_PYTHON),
+        tool("instructions", f"tests/instructions/run {VARVE}", TOOL),
+        tool("queue", f"tests/queue/run {VARVE}", TOOL, DATA_PYTHON),
+        tool("wagtail", f"tests/queue/wagtail {VARVE}", TOOL),
+        tool("browser", f"tests/browser/run {VARVE}", TOOL, PAGES),
         tool(
             "exports",
             f'tests/handing_on/run {VARVE} "$VARVE_SHARED_DIR"',
-            "tests/handing_on src/encoders src/exports bindings/duckdb",
-            3,
             built("varve_tool", "varve_duckdb"),
-            Need("scripts/packages clickhouse", 0.5),
+            Need("scripts/packages clickhouse"),
         ),
-        dataclasses.replace(kaitai, needs_shared=True),
-        tool("clients", f"tests/clients/run {VARVE}", "tests/clients src/serve src/http", 1, TOOL),
-        dataclasses.replace(
-            tool(
-                "validator",
-                f"tests/clients/lexicons/run {VARVE}",
-                "tests/clients/lexicons src/jss/lexicon",
-                1,
-                TOOL,
-            ),
-            needs_shared=True,
-        ),
-        tool(
-            "changes",
-            f"tests/feed/node/run {VARVE}",
-            "tests/feed/node examples/notify_likes.mjs src/database/rows",
-            4,
-            TOOL,
-        ),
-        tool("site", "scripts/site", "scripts/site docs include", 0.5, PAGES),
+        tool("kaitai", kaitai, TOOL, needs_shared=True),
+        tool("clients", f"tests/clients/run {VARVE}", TOOL),
+        tool("validator", f"tests/clients/lexicons/run {VARVE}", TOOL, needs_shared=True),
+        tool("changes", f"tests/feed/node/run {VARVE}", TOOL),
+        tool("site", "scripts/site", PAGES),
         tool(
             "warm",
-            f"WARM_BIN=$(scripts/warm) {ctest} -R '^engines\\.|TheEnginesVerifier'",
-            "tests/engines src/arena",
-            3,
+            f"WARM_BIN=$(scripts/warm) {CTEST} -R '^engines\\.|TheEnginesVerifier'",
             EVERYTHING,
             WARM,
         ),
@@ -292,72 +247,36 @@ def tools() -> list[Part]:
             "bucket",
             f"export {WITH_RCLONE}; {PYTHON} tests/remote/buckets.py {VARVE}; "
             f"{PYTHON} tests/docs/examples.py {VARVE} --no-skip docs/guide/share.md; "
-            f"{ctest} -R '^aged\\.'",
-            "tests/remote tests/aged src/remote src/store/backup docs/guide/share.md "
-            "docs/guide/backup.md",
-            5,
+            f"{CTEST} -R '^aged\\.'",
             EVERYTHING,
             DATA_PYTHON,
         ),
     ]
 
 
-def lives() -> list[Part]:
-    def life(name: str, size: str, tests: str, paths: str) -> Part:
-        run = "build/dev/tests/test_life --gtest_filter="
-        if name == "postgres":
-            run = f"{PYTHON} tests/life/with_postgres.py build/dev/tests/test_life "
-        command = f"{FRESH_SEEDS} {size} {run}'{tests}'"
-        paths = f"tests/life src/engine src/store {paths}"
-        return part(f"lives:{name}", command, paths, None, built("test_life"))
-
-    steps = "VARVE_LIFE_STEPS=100000"
-    archive = "src/jss src/record src/database"
-    readers = f"{FORMATS} src/exports src/database"
-    return [
-        life("log", steps, "LogLife.KeepsTheRules*", "src/arena"),
-        life("consumers", "VARVE_LIFE_STEPS=30000", "LogLife.KeepsThem*", "src/arena"),
-        life("queue", steps, "QueueLives.Keep*", "src/tay"),
-        life("document", steps, "LifeOfADocument.Keeps*", "src/kladde"),
-        life("archive", steps, "*ArchiveLife.Keeps*-*Postgres", archive),
-        life("listing", "VARVE_LIFE_SEEDS=40", "ListingLife.Undoes*", archive),
-        life("readers", "VARVE_LIFE_SEEDS=40", "*/Life.EveryReader*", readers),
-        life("feed", "VARVE_LIFE_SEEDS=300", "FeedLife.Keeps*Sqlite", f"{archive} src/feed"),
-        life("postgres", "VARVE_LIFE_SEEDS=30", "*Life.Keeps*Postgres", f"{archive} src/feed"),
-    ]
-
-
 def scale() -> list[Part]:
-    def large(name: str, command: str, paths: str, *needs: Need) -> Part:
+    def large(name: str, command: str, *needs: Need) -> Part:
         command = f"export VARVE=$PWD/{VARVE} VARVE_TEST_FULL=1; {command}"
-        return part(f"scale:{name}", command, paths, None, *needs)
+        return part(f"scale:{name}", command, *needs)
 
     def gtest(program: str, tests: str) -> str:
         return f"build/dev/tests/test_{program} --gtest_filter='{tests}'"
 
     return [
-        large(
-            "suite",
-            "ctest --preset dev -j $(nproc) --no-tests=error -L '^scaled$'",
-            f"{PRODUCT} tests",
-            EVERYTHING,
-        ),
+        large("suite", f"{CTEST} -L '^scaled$'", EVERYTHING),
         large(
             "queue",
             f"VARVE_TAY_JOBS=10000000 {gtest('tay', 'LongRunningQueue.*')}",
-            "tests/tay src/tay",
             built("test_tay"),
         ),
         large(
             "consumer",
             f"VARVE_ARENA_LARGE=1 {gtest('arena', 'ArenaConsumer.*')}",
-            "tests/arena src/arena",
             built("test_arena"),
         ),
         large(
             "bucket",
             f"{WITH_RCLONE} VARVE_TEST_BUCKET_MIB=1024 {PYTHON} tests/remote/buckets.py {VARVE}",
-            "tests/remote src/remote",
             TOOL,
             DATA_PYTHON,
         ),
@@ -365,7 +284,6 @@ def scale() -> list[Part]:
             "databases",
             "VARVE_CHANGE_SEEDS=20 ctest --preset dev --no-tests=error "
             "-R '^exports\\.(sqlite|postgres|changes)$'",
-            "tests/exports src/exports src/database",
             built("tests_of_exports"),
         ),
         large(
@@ -373,7 +291,6 @@ def scale() -> list[Part]:
             f"VARVE_ENGINE_MUTATIONS=2000 {PYTHON} tests/engines/mutations_test.py; "
             f"VARVE_ENGINE_STORES=7 VARVE_ENGINE_FLIPS=3 {PYTHON} tests/engines/damage_test.py; "
             f"VARVE_ENGINE_TURNS=5000 {PYTHON} tests/engines/turns_test.py",
-            "tests/engines src/arena",
             TOOL,
             WARM,
         ),
@@ -381,126 +298,54 @@ def scale() -> list[Part]:
             "tasks",
             f"export VARVE_TASKS_FULL=1; {PYTHON} tests/queue/test_tasks.py; "
             f"{PYTHON} tests/queue/test_access.py; tests/queue/web {VARVE}",
-            "tests/queue src/tay/queue bindings/python/varve/tasks",
             TOOL,
         ),
-        large(
-            "machines",
-            f"VARVE_TASKS_FULL=1 {PYTHON} tests/queue/test_machines.py",
-            "tests/queue src/tay/queue bindings/python/varve/tasks",
-            TOOL,
-        ),
+        large("machines", f"VARVE_TASKS_FULL=1 {PYTHON} tests/queue/test_machines.py", TOOL),
         large(
             "record",
             f"VARVE_RECORD_SEEDS=200 {gtest('serve', 'RecordMonth.*')}; VARVE_RECORD_KILLS=50 "
             f"VARVE_RECORD_EVENTS=1000000 {PYTHON} tests/record/endurance_test.py",
-            "tests/record src/record",
             built("test_serve"),
         ),
         large(
             "repair",
             f"{PYTHON} tests/repair/single_damage_test.py --damages 200",
-            f"tests/repair src/engine src/store {FORMATS}",
             built("varve_tool", "aged_clock", "aged_embedder"),
         ),
     ]
 
 
 def install() -> list[Part]:
-    scripts = {name: f"packaging {name}" for name in ("page", "git", "gcc", "sqlite")}
-    scripts["products"] = "products"
-    scripts["containers"] = "containers"
-    scripts["debian12"] = "platforms debian12-root-duckdb"
-    scripts["debian13"] = "platforms debian13-sudo-plain"
-    for name in ("deploy", "aarch64", "musl", "components", "wheels"):
+    scripts = {name: f"packaging {name}" for name in ("page", "sqlite")}
+    scripts |= {name: name for name in ("containers", "guest")}
+    for name in ("fresh", "plain", "deploy", "musl", "components"):
         scripts[name] = f"platforms {name}"
-    for compiler in ("gcc", "clang"):
-        scripts[f"guest-{compiler}"] = f"guest {compiler}"
-    paths = f"tests/install scripts/packages Dockerfile examples {BUILD_FILES} {PRODUCT}"
+    return [part(f"install:{name}", f"tests/install/{script}") for name, script in scripts.items()]
+
+
+AARCH64 = part("install:aarch64", "tests/install/platforms aarch64")
+GUARD = [
+    part("released:manual", "tests/released/run", EVERYTHING),
+    part("released:mixes", f"tests/queue/mixes {VARVE}", TOOL),
+]
+
+
+def release() -> list[Part]:
+    """What every release runs."""
     return [
-        part(f"install:{name}", f"tests/install/{script}", paths, None)
-        for name, script in scripts.items()
+        *FIXED,
+        *GUARD,
+        *tools(),
+        *sanitizers(),
+        part("sanitizers:races", "scripts/checks/races"),
+        *lives(is_long=True),
+        part("prove", "scripts/prove", EVERYTHING),
+        part("fuzz", 'scripts/fuzz --check --seconds "${FUZZ_SECONDS:-60}"'),
+        *scale(),
+        part("accounts", f"tests/accounts/real/run {VARVE}", TOOL),
+        *install(),
     ]
 
 
-def released() -> list[Part]:
-    commits = (ROOT / "tests/released/commits.txt").read_text(encoding="utf-8").split()
-    paths = f"tests/released {PRODUCT}"
-    return [
-        *(part(f"released:{one}", f"tests/released/run {one}", paths, None) for one in commits),
-        part("released:mixes", f"tests/queue/mixes {VARVE}", f"tests/queue {PRODUCT}", None, TOOL),
-    ]
-
-
-def prove() -> list[Part]:
-    groups = {name: f"tests/{name} src/{name}" for name in ("arena", "kladde", "tay", "jss")}
-    groups["writers"] = f"{FORMATS} src/store src/mirror src/record src/exports src/database"
-    groups["damage"] = f"tests/damage tests/exhaustive {FORMATS}"
-    groups["machine"] = FORMATS
-    return [
-        part(f"prove:{name}", f"scripts/prove --group {name}", f"{CORE} {paths}", None)
-        for name, paths in groups.items()
-    ]
-
-
-def fuzz() -> list[Part]:
-    """A target's name begins with the folder that it reads with; `other` has the remaining ones."""
-    folders = {name: f"src/{name}" for name in ("base", "arena", "kladde", "tay", "jss")}
-    folders["serve"] = "src/serve src/http src/remote src/record"
-    folders["other"] = "tools/varve src/store src/record src/kladde/document bindings/c"
-    targets: dict[str, list[str]] = {name: [] for name in folders}
-    for source in sorted(ROOT.glob("fuzz/*.cpp")):
-        if source.stem != "canary":  # every run has it
-            targets.get(source.stem.partition("_")[0], targets["other"]).append(source.stem)
-    command = 'scripts/fuzz --check --seconds "${FUZZ_SECONDS:-60}"'
-    return [
-        part(f"fuzz:{name}", f"{command} {' '.join(targets[name])}", f"fuzz {paths}", None)
-        for name, paths in folders.items()
-    ]
-
-
-def recorded_parts() -> list[Part]:
-    accounts = part(
-        "accounts",
-        f"tests/accounts/real/run {VARVE}",
-        "tests/accounts src/record src/feed",
-        None,
-        TOOL,
-    )
-    # Among the parts that one commit has changed, CI prefers the earlier ones.
-    checks = (sanitizers, tools, mutants, fuzz, lives, scale, prove, released, install)
-    return [*(part for check in checks for part in check()), accounts, TIDY]
-
-
-# Names that stand for other parts. Any other part of `scale` can be named alone too.
-OTHER_NAMES = {
-    "races": "sanitizers:races",
-    "life": "lives",
-    "feed": "lives:feed lives:postgres",
-    "packaging": "install:page install:git install:gcc install:sqlite",
-    "platforms": "install:debian12 install:debian13 install:deploy install:aarch64 install:musl "
-    "install:components install:wheels",
-}
-
-
-def named(parts: list[Part], names: list[str]) -> list[Part]:
-    """All of `parts` if there are no names. Exits with 64 if a name is unknown."""
-    found: list[Part] = []
-    for name in " ".join(OTHER_NAMES.get(name, name) for name in names).split():
-        matching = [part for part in parts if name in (part.name, part.check)]
-        matching = matching or [part for part in parts if part.name == f"scale:{name}"]
-        if not matching:
-            similar = [part.name for part in parts if part.check == name.partition(":")[0]]
-            choices = ", ".join(similar or dict.fromkeys(part.check for part in parts))
-            print(f"This command has no check {name}. Choose among: {choices}.", file=sys.stderr)
-            sys.exit(64)
-        found += [part for part in matching if part not in found]
-    return found if names else parts
-
-
-def runnable(parts: list[Part]) -> list[Part]:
-    """Leaves out, with a message, the parts that need the optional fixtures if those are absent."""
-    for part in parts:
-        if part.lacks_shared:
-            print(f"{part.name} is skipped: the shared fixtures are absent")
-    return [part for part in parts if not part.lacks_shared]
+def all_parts() -> list[Part]:
+    return [TIDY, *release(), *mutants(), *lives(is_long=False), *proofs(), AARCH64]

@@ -1,86 +1,83 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Runs the fixed steps, and as many further ones as fit the budget.
+"""Runs the fixed steps, and as many sanitized tests as fit the budget.
 
     .ci/run             every step runs even if another fails
-    .ci/run --plan      only prints which steps would run, and which would be deferred
-    .ci/run --all       has no budget, and defers nothing
+    .ci/run --plan      only prints which steps would run
     .ci/run NAME...     only these steps
-    .ci/run --record    also records the passes, as scripts/slow-checks does
 """
 
 import argparse
 import concurrent.futures
 import dataclasses
+import hashlib
 import math
 import subprocess
 import sys
-import textwrap
 import time
 
-from baseline import ROOT
+from baseline import ROOT, head, present_files
 
-from checks import catalogue, changes, passes, plan, status
-from checks.part import Part
-from checks.runner import Runner, log_of
+from checks import catalogue, release_file
+from checks.part import Part, minutes_of, named, print_names
+from checks.runner import BUILDING_NICENESS, Runner, log_of
 
 # In processor minutes on a slow machine, which has two cores and must be done within 90 minutes.
-BUDGET_MINUTES = 136
-BUILDING_NICENESS = 19
+BUDGET_MINUTES = 134
 
 
-def fixed_steps(changed: dict[str, changes.Change]) -> list[Part]:
-    """clang-tidy reads only the files that have changed since its last pass, and costs as much."""
-    change = changed[catalogue.TIDY.name]
-    share = 1.0
-    if not change.lines.keys() & catalogue.TIDY_SETTINGS:
-        read_lines = sum(change.sizes.get(name, 0) for name in change.lines)
-        # A few files cost more than their share, because each batch parses the system's headers.
-        share = math.sqrt(read_lines / sum(change.sizes.values()))
-    tidy = dataclasses.replace(catalogue.TIDY, minutes=share * (catalogue.TIDY.minutes or 0))
-    return [*catalogue.FIXED, tidy]
+def share_left_to_tidy() -> float:
+    """Of the C++, by size."""
+    names = [name for name in present_files() if name.endswith((".cpp", ".hpp"))]
+    sizes = {name: (ROOT / name).stat().st_size for name in names}
+    return sum(sizes[name] for name in release_file.left_to_tidy(names)) / sum(sizes.values())
 
 
-def optional_steps(parts: list[Part]) -> list[Part]:
-    return [part for part in parts if part.minutes is not None and part != catalogue.TIDY]
+def fixed_steps(tidy_share: float) -> list[Part]:
+    # A few files cost more than their share, because each batch parses the system's headers.
+    minutes = math.sqrt(tidy_share) * catalogue.TIDY.minutes
+    tidy = dataclasses.replace(catalogue.TIDY, minutes=minutes)
+    return [*catalogue.FIXED, catalogue.FRESH_LIVES, tidy]
 
 
-def print_names(title: str, parts: list[Part]) -> None:
-    names = " ".join(sorted(part.name for part in parts)) or "none"
-    print(textwrap.fill(f"{title}: {names}", 100, subsequent_indent="  ", break_on_hyphens=False))
+def choose(fixed: list[Part], commit: str) -> list[Part]:
+    """The commit's hash decides the order, so every part has its turn without any record."""
+
+    def lot(part: Part) -> bytes:
+        return hashlib.sha256(f"{commit} {part.name}".encode()).digest()
+
+    chosen: list[Part] = []
+    for part in sorted(catalogue.sanitizers(), key=lot):
+        if minutes_of([*fixed, *chosen, part]) <= BUDGET_MINUTES:
+            chosen.append(part)
+    return chosen
 
 
 def run_in_lanes(runner: Runner, steps: list[Part]) -> None:
-    """Tests often wait and outside tools use one core, so three lanes run concurrently.
+    """Tests often wait, so clang-tidy and the sanitized build take what the others leave.
 
-    clang-tidy and the sanitized build take what the others leave. The sanitized tests begin after
-    the suite, because two suites at once would starve each other's servers.
+    The sanitized tests begin after the suite, because two suites at once would starve each other's
+    servers.
     """
     tidy = [step for step in steps if step.name == catalogue.TIDY.name]
     building = [step for step in steps if step == catalogue.CLANG]
-    sanitized = [step for step in steps if step.check in catalogue.SANITIZED_CHECKS]
-    tools = [step for step in steps if step.check == "tools"]
-    first = [step for step in steps if step not in (*tidy, *building, *sanitized, *tools)]
+    later = [
+        step for step in steps if step.check in catalogue.SANITIZED_CHECKS and step not in building
+    ]
+    first = [step for step in steps if step not in (*tidy, *building, *later)]
 
-    def run_unseen(parts: list[Part], niceness: int) -> None:
+    def run_unseen(parts: list[Part]) -> None:
         for part in parts:
-            runner.run(part, shows=False, niceness=niceness)
+            runner.run(part, shows=False, niceness=BUILDING_NICENESS)
 
-    with concurrent.futures.ThreadPoolExecutor(3) as pool:
-        built = pool.submit(run_unseen, building, BUILDING_NICENESS)
-        lanes = [pool.submit(run_unseen, tidy, BUILDING_NICENESS)]
-
-        def run_sanitized() -> None:
-            built.result()
-            run_unseen(sanitized, 0)
-
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        built, tidied = pool.submit(run_unseen, building), pool.submit(run_unseen, tidy)
         for step in first:
             runner.run(step)
-        lanes.append(pool.submit(run_sanitized))
-        for step in tools:
+        built.result()
+        for step in later:
             runner.run(step)
-        for lane in lanes:
-            lane.result()
-    for step in (*tidy, *building, *sanitized):
+        tidied.result()
+    for step in (*tidy, *building):
         print(f"\n=== {step.name}\n{log_of(step).read_text(errors='replace')}", end="")
 
 
@@ -90,37 +87,26 @@ def main() -> int:
     )
     parser.add_argument("names", nargs="*", metavar="NAME")
     parser.add_argument("--plan", action="store_true")
-    parser.add_argument("--all", action="store_true")
-    parser.add_argument("--record", action="store_true")
     options = parser.parse_intermixed_args()
     began = time.monotonic()
-    recorded = catalogue.recorded_parts()
-    changed = changes.measure(recorded, passes.read())
-    fixed = fixed_steps(changed)
-    optional = optional_steps(recorded)
+    fixed = fixed_steps(share_left_to_tidy())
     if options.names:
-        steps = catalogue.runnable(catalogue.named(fixed + optional, options.names))
-        deferred = []
+        steps = named(fixed + catalogue.sanitizers(), options.names)
         print_names("Named", steps)
     else:
-        budget = math.inf if options.all else BUDGET_MINUTES
-        chosen = plan.choose(fixed, catalogue.runnable(optional), changed, changes.head(), budget)
-        steps, deferred = fixed + chosen.chosen, chosen.deferred
+        chosen = choose(fixed, head())
+        steps = fixed + chosen
         print_names("Always", fixed)
-        print_names("Chosen for their changes", chosen.changed)
-        print_names("Chosen by rotation", chosen.rotated)
-        print_names("Deferred", deferred)
-    print(f"Estimate: {plan.minutes_of(steps):.0f} processor minutes", flush=True)
+        print_names("Chosen", chosen)
+    print(f"Estimate: {minutes_of(steps):.0f} processor minutes", flush=True)
     if options.plan:
         return 0
 
-    for group in ("check", "npm", "promtool"):
+    for group in ("check", "promtool"):
         subprocess.run([ROOT / "scripts/packages", group], check=True)
-    runner = Runner(records=options.record)
+    runner = Runner()
     run_in_lanes(runner, steps)
 
-    print()
-    print_names("Deferred", deferred)
     runner.report()
     print(f"All steps took {time.monotonic() - began:.0f} seconds.")
     if catalogue.SUITE in steps:
@@ -132,7 +118,6 @@ def main() -> int:
         print("A life failed on a fresh seed. That does not block this change; keep its story.")
     if failed:
         print(f"FAILED: {' '.join(failed)}")
-    print(f"\n{status.table(recorded, changes.measure(recorded, passes.read()))}")
     return 1 if failed else 0
 
 

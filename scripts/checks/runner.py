@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Runs parts with their needs, keeps their logs, and records their passes."""
+"""Runs parts with their needs, and keeps their logs."""
 
 import collections
 import dataclasses
-import datetime
 import os
 import pathlib
 import subprocess
@@ -12,14 +11,14 @@ import time
 
 from baseline import ROOT
 
-from checks import changes, passes
 from checks.part import SHARED, Need, Part
-from checks.status import aligned
 
 LOGS = ROOT / "build/check-logs"
 # The end of a failed part's log is repeated, because often only the end of a long log is kept.
 TAIL_LINES = 16
 TAIL_COLUMNS = 300
+# Of work that takes only the processor time that the tests leave.
+BUILDING_NICENESS = 19
 
 
 @dataclasses.dataclass
@@ -34,16 +33,16 @@ def log_of(part: Part) -> pathlib.Path:
     return LOGS / f"{part.name.replace(':', '-')}.log"
 
 
-def is_as_committed(part: Part, commit: str) -> bool:
-    changed = changes.changed_since(commit)
-    return changed is not None and not any(map(part.covers, changed))
+def aligned(rows: list[list[str]]) -> str:
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    lines = ("  ".join(map(str.ljust, row, widths, strict=True)) for row in rows)
+    return "\n".join(line.rstrip() for line in lines)
 
 
 class Runner:
     """Several threads may run parts. One of them makes a need, and the others wait for it."""
 
-    def __init__(self, records: bool) -> None:
-        self.records = records
+    def __init__(self) -> None:
         self.outcomes: list[Outcome] = []
         self.made: dict[Need, bool] = {}
         self.making: dict[Need, threading.Lock] = collections.defaultdict(threading.Lock)
@@ -54,12 +53,10 @@ class Runner:
         }
         LOGS.mkdir(parents=True, exist_ok=True)
 
-    def run(self, part: Part, shows: bool = True, niceness: int = 0) -> None:
-        """With `shows`, the part's output is printed as it comes."""
+    def run(self, part: Part, shows: bool = True, niceness: int = 0) -> bool:
+        """Returns whether the part passed. With `shows`, its output is printed as it comes."""
         if shows:
             print(f"\n=== {part.name}", flush=True)
-        commit = changes.head()
-        is_recorded = self.records and bool(part.paths) and is_as_committed(part, commit)
         outcome = Outcome(part)
         log_of(part).write_bytes(b"")
         for need in part.needs:
@@ -74,13 +71,7 @@ class Runner:
         self.outcomes.append(outcome)
         times = f"{outcome.seconds:.0f} s, {outcome.processor_seconds:.0f} s of processor time"
         print(f"--- {part.name}: {outcome.failure or 'passed'} ({times})", flush=True)
-        if is_recorded and is_as_committed(part, commit):
-            today = datetime.date.today().isoformat()
-            passed = passes.Pass(commit, today, round(outcome.seconds))
-            # A failure at a commit withdraws an earlier pass, or the part could look current.
-            passes.write(part.name, None if outcome.failure else passed)
-        elif self.records and part.paths:
-            print(f"{part.name} is not recorded, because its files have uncommitted changes")
+        return not outcome.failure
 
     def execute(self, command: str, outcome: Outcome, shows: bool, niceness: int) -> bool:
         """Writes to a file, because a pipe would wait for any server that a failed test leaves."""

@@ -44,6 +44,11 @@ def update_tree() -> None:
                 (BUILD / "build.ninja").unlink(missing_ok=True)
         copy.chmod((ROOT / name).stat().st_mode)
     listing.write_text("\n".join(names), encoding="utf-8")
+    # The copy's presets and scripts look for the one Python in their own tree.
+    venv = TREE / "build/venv"
+    if not venv.is_symlink():
+        venv.parent.mkdir(exist_ok=True)
+        venv.symlink_to("../../venv")
 
 
 def build(targets: list[str]) -> None:

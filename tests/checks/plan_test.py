@@ -1,99 +1,95 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""What CI chooses from the real catalogue, for invented changes."""
+"""What each of the three tiers chooses from the real catalogue."""
 
 import contextlib
 import io
 import pathlib
-import re
 import sys
 import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "scripts"))
-from checks import catalogue, ci, mutations, plan, sanitized  # noqa: E402
-from checks.changes import MAX_AGE, Change  # noqa: E402
-from checks.passes import Pass  # noqa: E402
+from checks import catalogue, ci, mutations, products, release, sanitized  # noqa: E402
+from checks.part import minutes_of, named  # noqa: E402
 
-PARTS = catalogue.recorded_parts()
-OPTIONAL = ci.optional_steps(PARTS)
-
-
-def choose(file=None, others_are_stale=False, commit="0"):
-    """The last commit has changed one line of `file`."""
-    changes = {}
-    for part in PARTS:
-        lines = {"older": 100} if others_are_stale and part != catalogue.TIDY else {}
-        sizes = {"older": 100_000}
-        age = MAX_AGE
-        if file and part.covers(file):
-            lines[file], sizes[file], age = 1, 300, 1
-        changes[part.name] = Change(lines, sizes, age, Pass("0", "2027-01-01", 1))
-    fixed = ci.fixed_steps(changes)
-    return fixed, plan.choose(fixed, OPTIONAL, changes, commit, ci.BUDGET_MINUTES)
+PARTS = catalogue.all_parts()
+TIERS = {name: set(products.tier_of(name)) for name in products.PRODUCTS}
+IN_A_TIER = set().union(*TIERS.values())
+# Two cores have 180 processor minutes in 90 minutes. The rest is for installing and for waiting.
+MAX_CI_MINUTES = 150
 
 
 def names(parts):
     return {part.name for part in parts}
 
 
-class Choice(unittest.TestCase):
-    def test_a_change_chooses_the_steps_that_cover_it(self):
-        for file, wanted in {
-            "src/feed/gap_keeper.cpp": {"sanitizers:feed", "sanitizers:threads"},
-            "src/record/recorder.cpp": {"sanitizers:record", "sanitizers:threads"},
-            "src/arena/codec/codec.cpp": {"sanitizers:arena"},
-            "src/explorer/page/index.html": {"tools:browser"},
-            "tests/mutants/queue.toml": {"mutants:queue"},
-            "cmake/VarveInstall.cmake": {"tools:install"},
+class Ci(unittest.TestCase):
+    def test_the_budget_holds_whatever_is_left_to_tidy(self):
+        for share in (0, 0.01, 0.2, 1):
+            fixed = ci.fixed_steps(share)
+            limit = max(ci.BUDGET_MINUTES, minutes_of(fixed))
+            self.assertLessEqual(limit, MAX_CI_MINUTES)
+            for commit in range(20):
+                self.assertLessEqual(minutes_of(fixed + ci.choose(fixed, str(commit))), limit)
+
+    def test_every_sanitized_part_has_its_turn(self):
+        fixed = ci.fixed_steps(0)
+        chosen = names(part for commit in range(300) for part in ci.choose(fixed, str(commit)))
+        self.assertEqual(chosen, names(catalogue.sanitizers()))
+
+
+class Products(unittest.TestCase):
+    def test_each_tier_fits_its_budget(self):
+        for name, tier in TIERS.items():
+            self.assertLessEqual(minutes_of(named(PARTS, tier)), products.BUDGET_MINUTES, name)
+
+    def test_every_sanitized_folder_and_every_life_belongs_to_a_product(self):
+        parts = catalogue.sanitizers() + catalogue.lives(is_long=False)
+        self.assertEqual(names(parts) - IN_A_TIER, {"sanitizers:threads"})
+
+    def test_every_mutant_belongs_to_one_product(self):
+        for mutant in mutations.mutants_of(*mutations.CATALOGUE):
+            owners = [one for one in products.PRODUCTS.values() if one.has_mutants_of(mutant.file)]
+            self.assertEqual(len(owners), 1, mutant.file)
+            self.assertNotIn(mutant.name, products.PRODUCTS)
+
+    def test_every_source_exists(self):
+        for product in products.PRODUCTS.values():
+            for start in product.sources + product.shared_mutants:
+                self.assertTrue(any(ROOT.glob(f"{start}*")), start)
+
+
+class Release(unittest.TestCase):
+    def test_every_part_is_in_a_tier(self):
+        others = names(PARTS) - IN_A_TIER - names(catalogue.release())
+        self.assertEqual(others, {"tidy", "install:aarch64"})
+        self.assertEqual(len(names(PARTS)), len(PARTS))
+
+    def test_a_fix_repeats_ci_the_guard_and_only_what_it_affects(self):
+        always = names(catalogue.FIXED + catalogue.GUARD)
+        for file, more in {
+            "docs/guide/logs.md": set(),
+            "src/tay/README.md": set(),
+            "tools/varve/main.cpp": set(),
+            "src/tay/queue/compactor.cpp": TIERS["queue"],
+            "include/varve/log.h": TIERS["log"],
+            "src/store/new.cpp": IN_A_TIER,
+            "src/io/new.cpp": IN_A_TIER | {"install:aarch64"},
+            "Dockerfile": names(catalogue.install()),
+            "bindings/python/pyproject.toml": names(catalogue.install()),
         }.items():
-            for others_are_stale in (False, True):
-                with self.subTest(file=file, others_are_stale=others_are_stale):
-                    _, chosen = choose(file, others_are_stale)
-                    self.assertLessEqual(wanted, names(chosen.changed))
+            self.assertEqual(release.due_after_fix({file}), always | more, file)
 
-    def test_every_step_is_chosen_or_deferred_and_the_budget_holds(self):
-        fixed, chosen = choose("src/io/file_system.cpp", others_are_stale=True)
-        self.assertCountEqual(chosen.chosen + chosen.deferred, OPTIONAL)
-        self.assertLessEqual(plan.minutes_of(fixed + chosen.chosen), ci.BUDGET_MINUTES)
-
-    def test_the_fixed_steps_leave_time_even_if_all_files_are_linted(self):
-        self.assertLess(plan.minutes_of([*catalogue.FIXED, catalogue.TIDY]), ci.BUDGET_MINUTES)
-
-    def test_rotation_reaches_every_step(self):
-        turns = [choose(commit=str(commit))[1] for commit in range(100)]
-        self.assertEqual([turn.changed for turn in turns], [[]] * len(turns))
-        self.assertEqual(names(part for turn in turns for part in turn.rotated), names(OPTIONAL))
+    def test_every_file_of_packaging_exists(self):
+        for start in release.PACKAGING:
+            self.assertTrue(any(ROOT.glob(f"{start}*")), start)
 
 
 class Catalogue(unittest.TestCase):
-    def test_every_path_exists(self):
-        missing = {path for part in PARTS for path in part.paths if not (ROOT / path).exists()}
-        self.assertEqual(missing, set())
-
-    def test_every_folder_of_the_product_has_sanitized_tests(self):
-        parts = [part for part in OPTIONAL if part.name.split(":")[-1] != "threads"]
-        parts = [part for part in parts if part.check == "sanitizers"]
-        for folder in (path for path in (ROOT / "src").iterdir() if path.is_dir()):
-            file = f"src/{folder.name}/new.cpp"
-            self.assertTrue(any(part.covers(file) for part in parts), file)
-
-    def test_thread_sanitizer_covers_every_file_that_starts_a_thread(self):
-        (threads,) = catalogue.named(PARTS, ["sanitizers:threads"])
-        for path in (*ROOT.glob("src/**/*.?pp"), *ROOT.glob("tools/**/*.?pp")):
-            if re.search(r"std::(j?thread\b[^:]|async)", path.read_text(encoding="utf-8")):
-                file = path.relative_to(ROOT).as_posix()
-                self.assertTrue(threads.covers(file), file)
-
-    def test_the_earlier_names_of_the_checks_work(self):
-        earlier = (
-            "mutants races prove record feed accounts fuzz queue life repair databases consumer "
-            "bucket engines sanitizers released tasks packaging platforms"
-        )
-        for name in earlier.split():
-            self.assertTrue(catalogue.named(PARTS, [name]), name)
+    def test_an_unknown_name_is_refused(self):
         with contextlib.redirect_stderr(io.StringIO()), self.assertRaises(SystemExit) as refusal:
-            catalogue.named(PARTS, ["lives:unknown"])
+            named(PARTS, ["lives:unknown"])
         self.assertEqual(refusal.exception.code, 64)
 
     def test_a_fault_in_the_catalogue_of_mutants_names_its_file(self):

@@ -3,115 +3,165 @@
 
 import os
 import pathlib
+import re
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 # Appended to the real catalogue. A step fails if the variable FAILING names it.
 STEPS = """
-def trivial(name, paths="", minutes=0, *needs):
-    return part(name, f'echo ran {name}; [ "${{FAILING:-}}" != {name} ]', paths, minutes, *needs)
+def trivial(name, *needs, minutes=0):
+    command = f'echo {name} >> build/ran; [ "${{FAILING:-}}" != {name} ]'
+    return part(name, command, *needs, minutes=minutes)
 
-SUITE, CLANG, FRESH_LIVES = trivial("suite"), trivial("clang"), trivial("fresh-lives")
-FIXED = [SUITE, CLANG, FRESH_LIVES]
-TIDY = trivial("tidy", "one two")
+SUITE, CLANG, FRESH_LIVES, TIDY = map(trivial, ("suite", "clang", "fresh-lives", "tidy"))
+FIXED, GUARD, AARCH64 = [SUITE, CLANG], [trivial("released:manual")], trivial("install:aarch64")
 
-def recorded_parts():
-    return [
-        trivial("tools:one", "one", 1, Need('[ "${FAILING:-}" != tool ]')),
-        trivial("sanitizers:two", "two", 1),
-        trivial("tools:huge", "one", 10_000),
-        TIDY,
-    ]
+def sanitizers():
+    tool = Need('[ "${FAILING:-}" != tool ]')
+    return [trivial("sanitizers:small", tool), trivial("sanitizers:huge", minutes=10_000)]
+
+def install():
+    return [trivial("install:page")]
+
+def release():
+    return [*FIXED, *GUARD, *sanitizers(), trivial("fuzz"), *install()]
+
+def all_parts():
+    tiers = [trivial(f"{check}:{name}") for check in ("mutants", "lives") for name in PRODUCTS]
+    return [TIDY, *release(), *tiers, AARCH64]
 """
+TIERS = """
+def tier_of(name):
+    return [f"mutants:{name}", f"lives:{name}"]
+"""
+AFTER_A_FIX = {"tidy", "suite", "clang", "released:manual"}
+RELEASE = AFTER_A_FIX | {"sanitizers:small", "sanitizers:huge", "fuzz", "install:page"}
 
 
 class Repository(unittest.TestCase):
     def setUp(self):
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.record = self.root / ".ci/last-passed.tsv"
+        self.record = self.root / ".ci/release-run.txt"
         shutil.copytree(ROOT / "scripts", self.root / "scripts")
-        (self.root / ".ci").mkdir()
+        for folder in (".ci", "build"):
+            (self.root / folder).mkdir()
         shutil.copy(ROOT / ".ci/run", self.root / ".ci")
-        (self.root / "scripts/packages").write_text("#!/bin/sh\n")
-        with (self.root / "scripts/checks/catalogue.py").open("a") as catalogue:
-            catalogue.write(STEPS)
-        (self.root / ".gitignore").write_text("/build/\n__pycache__/\n")
-        for name in ("one", "two"):
-            (self.root / name).write_text("line\n" * 10)
+        self.write("scripts/packages", "#!/bin/sh\n")
+        self.write("scripts/venv", f'#!/bin/sh\nshift 2\nexec {sys.executable} "$@"\n')
+        for name, more in (("catalogue", STEPS), ("products", TIERS)):
+            with (self.root / f"scripts/checks/{name}.py").open("a") as module:
+                module.write(more)
+        self.write(".gitignore", "/build/\n__pycache__/\n")
         self.command("git", "init", "-q")
-        self.commit()
+        first = self.commit("src/io/file.cpp")
+        self.record.write_text(f"commit {first}\n")
+        self.publish()
+
+    def write(self, name, text):
+        (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / name).write_text(text)
 
     def command(self, *words, code=0, **variables):
-        inherited = {k: v for k, v in os.environ.items() if k != "CI" and not k.startswith("GIT_")}
+        inherited = {k: v for k, v in os.environ.items() if not k.startswith("GIT_")}
         done = subprocess.run(
             words, cwd=self.root, env=inherited | variables, text=True, capture_output=True
         )
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
-        return done.stdout
+        self.output = done.stdout + done.stderr
+        return done.stdout.strip()
 
-    def commit(self):
+    def commit(self, *changed):
+        for name in changed:
+            self.write(name, os.urandom(8).hex())
         self.command("git", "add", "-A")
         self.command("git", "-c", "user.name=-", "-c", "user.email=-", "commit", "-qm", "Change")
+        return self.command("git", "rev-parse", "--short=12", "HEAD")
 
-    def status(self, name):
-        """Whether the part is current, whether it has a pass, and its changed lines."""
-        row = self.command("scripts/slow-checks", "--status", name).splitlines()[1].split()
-        return row[1] == "1", row[4] == "0", " ".join(row[-3:])
+    def publish(self):
+        self.write("tests/released/commit.txt", self.command("git", "rev-parse", "HEAD"))
+        self.commit()
+
+    def ran(self, *words, **options):
+        self.write("build/ran", "")
+        self.command(*words, **options)
+        return set((self.root / "build/ran").read_text().split())
+
+    def release(self, *words, **options):
+        return self.ran("scripts/slow-checks", "release", *words, **options)
 
 
 class SlowChecks(Repository):
-    def test_a_pass_stays_current_until_its_files_change(self):
-        self.assertEqual(self.status("tools:one"), (False, False, "10 of 10"))
-        self.command("scripts/slow-checks", "tools:one", "sanitizers")
-        self.assertEqual(self.status("tools:one"), (True, True, "0 of 10"))
-        (self.root / "one").write_text("line\n" * 12)
+    def test_a_product_runs_its_tier_and_records_nothing(self):
+        tier = {"mutants:log", "lives:log"}
+        self.assertEqual(self.ran("scripts/slow-checks", "log"), tier)
+        self.assertEqual(self.ran("scripts/slow-checks", "log", code=1, FAILING="lives:log"), tier)
+        self.assertEqual(self.command("git", "status", "--porcelain"), "")
+
+    def test_the_release_run_resumes(self):
+        self.assertEqual(self.release("--plan"), set())
+        self.assertEqual(self.release("sanitizers:huge"), {"tidy", "sanitizers:huge"})
         self.commit()
-        self.assertEqual(self.status("tools:one"), (False, True, "2 of 12"))
-        self.assertEqual(self.status("sanitizers"), (True, True, "0 of 10"))
-        output = self.command("scripts/slow-checks", "--stale", "tools:one", "sanitizers")
-        self.assertIn("ran tools:one", output)
-        self.assertNotIn("ran sanitizers:two", output)
+        left = RELEASE - {"tidy", "sanitizers:huge"}
+        self.assertEqual(self.release(code=1, FAILING="fuzz"), left)
+        self.assertEqual(self.release(), {"fuzz"})
+        self.assertEqual(self.release(), set())
+        self.assertIn("Left of the release run: none", self.output)
 
-    def test_an_unknown_commit_counts_as_all_changed(self):
-        self.record.write_text("tools:one\t0123456789ab\t2027-01-01\t1\n")
-        self.assertEqual(self.status("tools:one"), (False, False, "10 of 10"))
+    def test_what_a_fix_repeats_stays_due_until_it_passes(self):
+        self.release()
+        self.commit("src/tay/queue.cpp")
+        repeated = AFTER_A_FIX | {"mutants:queue", "lives:queue"}
+        self.assertEqual(self.release(code=1, FAILING="mutants:queue"), repeated)
+        self.commit("README.md")
+        self.assertEqual(self.release(), AFTER_A_FIX | {"mutants:queue"})
 
-    def test_a_failure_withdraws_a_pass(self):
-        self.command("scripts/slow-checks", "tools:one")
-        self.command("scripts/slow-checks", "tools:one", code=1, FAILING="tools:one")
-        self.assertEqual(self.status("tools:one"), (False, False, "10 of 10"))
+    def test_the_commit_moves_only_once_tidy_has_passed(self):
+        before = self.record.read_text()
+        self.assertEqual(self.release(code=1, FAILING="tidy"), {"tidy"})
+        self.assertEqual(self.record.read_text(), before)
+        head = self.commit("README.md")
+        self.assertEqual(self.release("tidy"), {"tidy"})
+        self.assertIn(f"commit {head}\n", self.record.read_text())
 
-    def test_uncommitted_code_and_ci_record_nothing(self):
-        self.command("scripts/slow-checks", "tools:one", CI="true")
-        (self.root / "one").write_text("edited\n")
-        self.assertIn("is not recorded", self.command("scripts/slow-checks", "tools:one"))
-        self.assertFalse(self.record.exists())
+    def test_the_passes_of_a_published_release_or_an_unknown_commit_do_not_count(self):
+        self.release()
+        self.publish()
+        self.assertEqual(self.release(), RELEASE)
+        self.record.write_text(re.sub(r"(?m)^commit \w+", "commit 0123", self.record.read_text()))
+        self.commit("src/io/file.cpp")
+        self.assertEqual(self.release(), RELEASE | {"install:aarch64"})
+
+    def test_uncommitted_code_and_a_conflict_in_the_file_are_refused(self):
+        self.write("new.cpp", "")
+        self.assertEqual(self.release(code=1), set())
+        self.assertIn("new.cpp", self.output)
+        self.commit()
+        self.record.write_text("<<<<<<< HEAD\n" + self.record.read_text())
+        self.assertEqual(self.release(code=1), set())
+        self.assertIn("unknown line", self.output)
 
 
 class Ci(Repository):
-    def test_it_lists_what_it_defers_writes_nothing_and_ends_with_the_table(self):
-        output = self.command(".ci/run")
-        for name in ("suite", "clang", "fresh-lives", "tidy", "tools:one", "sanitizers:two"):
-            self.assertIn(f"ran {name}\n", output)
-        self.assertNotIn("ran tools:huge", output)
-        self.assertIn("Deferred: tools:huge\n", output)
-        self.assertTrue(output.endswith(self.command("scripts/slow-checks", "--status")))
+    STEPS = {"suite", "clang", "fresh-lives", "tidy", "sanitizers:small"}
+
+    def test_it_runs_what_fits_and_writes_nothing(self):
+        self.assertEqual(self.ran(".ci/run"), self.STEPS)
         self.assertEqual(self.command("git", "status", "--porcelain"), "")
-        self.assertIn("ran tools:huge", self.command(".ci/run", "--all"))
+        self.assertEqual(self.ran(".ci/run", "sanitizers:huge"), {"sanitizers:huge"})
 
     def test_each_step_fails_the_run_alone_and_stops_no_other(self):
-        for name in ("suite", "clang", "tidy", "tools:one", "sanitizers:two"):
-            output = self.command(".ci/run", code=1, FAILING=name)
-            self.assertIn(f"FAILED: {name}\n", output)
-            self.assertEqual(output.count(" passed\n"), 5, output)
+        for name in self.STEPS - {"fresh-lives"}:
+            self.assertEqual(self.ran(".ci/run", code=1, FAILING=name), self.STEPS)
+            self.assertIn(f"FAILED: {name}\n", self.output)
 
     def test_a_step_without_its_tool_fails(self):
-        output = self.command(".ci/run", code=1, FAILING="tool")
-        self.assertIn("FAILED: tools:one\n", output)
-        self.assertNotIn("ran tools:one", output)
+        ran = self.ran(".ci/run", code=1, FAILING="tool")
+        self.assertEqual(ran, self.STEPS - {"sanitizers:small"})
+        self.assertIn("FAILED: sanitizers:small\n", self.output)
 
     def test_a_fresh_life_is_reported_and_does_not_block(self):
         self.assertIn("A life failed", self.command(".ci/run", FAILING="fresh-lives"))

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Records through kills, cut connections, server restarts, seals and cursors that are too old.
 
-VARVE_RECORD_EVENTS and VARVE_RECORD_KILLS set the size; `scripts/slow-checks record` runs one
+VARVE_RECORD_EVENTS and VARVE_RECORD_KILLS set the size; `scripts/slow-checks scale:record` runs one
 million events and 50 kills."""
 
 import itertools

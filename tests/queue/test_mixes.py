@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Servers, producers and workers of a release with today's, in every mix. `mixes` builds the
-releases and runs this; $VARVE_RELEASE names the commit of one, and $VARVE_RELEASED its program."""
+"""Servers, producers and workers of the last release with today's, in every mix. `mixes` builds
+that release and runs this; $VARVE_RELEASED names its program."""
 import itertools
 import os
 import subprocess
@@ -10,11 +10,8 @@ import unittest
 from application import NOTE, ROOT, Application
 from served import PATIENCE_S, VARVE, until
 
-# isort: split
-from varve.tasks import QueueError
-
-RELEASE, RELEASED = os.environ.get("VARVE_RELEASE"), os.environ.get("VARVE_RELEASED")
-IS_0_7 = RELEASE == "04d0d0f4"
+RELEASE = (ROOT / "tests/released/commit.txt").read_text().strip()
+RELEASED = os.environ.get("VARVE_RELEASED")
 SHOP = NOTE + """
 import asyncio, os, time
 from varve.tasks import App, GiveUp, current_job, report_progress
@@ -66,8 +63,6 @@ while not running.info().progress:
     time.sleep(0.05)
 check.assertTrue(running.cancel())
 check.assertEqual([one.id for one in app.jobs(state="cancelled")], [running.id])
-"""
-PRODUCER_OF_0_8 = """
 holder, waiter = gated.using(lock="k").enqueue_many([("holder",), ("waiter",)])
 while "holder" not in open("notes").read():
     time.sleep(0.05)
@@ -79,7 +74,7 @@ while "waiter" not in open("notes").read():
 check.assertTrue(waiter.cancel(stop=True))
 own = gated.using(timeout=0.2).enqueue("own")
 check.assertRaisesRegex(JobFailed, "timeout", own.result, 120)
-check.assertEqual([getattr(one.info(), "runs", 1) for one in (own, *map(
+check.assertEqual([one.info().runs for one in (own, *map(
     app.job, [job.id for job in app.jobs(error="declined")]))], [1, 1])
 """
 
@@ -111,7 +106,7 @@ class Mixes(Application):
                 self.write("notes", "")
                 server = self.serve_with(RELEASED if mix[0] else VARVE)
                 worker = self.worker("--processes", "3", env=self.environment(mix[2]))
-                subprocess.run([sys.executable, "-c", PRODUCER + PRODUCER_OF_0_8 * (not IS_0_7)],
+                subprocess.run([sys.executable, "-c", PRODUCER],
                                env=self.environment(mix[1]), check=True, timeout=PATIENCE_S)
                 until(lambda: self.notes()["tick"])
                 command = [RELEASED if mix[1] else VARVE, "job"]
@@ -126,7 +121,7 @@ class Mixes(Application):
                 self.stop(server)
                 os.rename("jobs", f"jobs-{mix}")
 
-    def test_a_run_is_repeated_at_once_unless_its_worker_and_both_servers_are_todays(self):
+    def test_a_run_outlasts_a_change_of_its_server(self):
         for mix in (VARVE, False, RELEASED), (RELEASED, False, VARVE), (VARVE, True, VARVE):
             with self.subTest(first_server_released_worker_next_server=mix):
                 self.write("notes", "")
@@ -136,28 +131,15 @@ class Mixes(Application):
                 server.kill()
                 server.wait()
                 server = self.serve_with(mix[2])
-                until(lambda: self.notes()["run"] == 2)
                 self.write("gate", "")
                 self.assertEqual(handle.result(PATIENCE_S), "run")
+                self.assertEqual(self.notes()["run"], 1)
                 self.stop(worker)
                 self.stop(server)
                 os.remove("gate")
                 for action in "verify", "compact":
                     subprocess.run([RELEASED, action, self.store], check=True,
                                    stdout=subprocess.DEVNULL)
-
-    @unittest.skipUnless(IS_0_7, "later releases lack no request")
-    def test_a_released_server_refuses_what_it_lacks(self):
-        self.serve_with(RELEASED)
-        for options in {"lock": "k"}, {"expires": 60}, {"timeout": 60}:
-            self.assertRaisesRegex(QueueError, "0.7", self.shop.second.using(**options).enqueue, 1)
-        self.assertRaises(QueueError, self.shop.second.enqueue, [0] * 20_000)
-        self.assertIn("0.7", self.job("add", "--worker", "w", "--lock", "k", code=64))
-        self.assertEqual(self.shop.app.jobs(), [])
-        handle = self.shop.second.enqueue(1)
-        self.assertRaisesRegex(QueueError, "0.7", handle.cancel, stop=True)
-        self.assertIn("0.7", self.job("cancel", handle.id, "--stop", code=64))
-        self.assertEqual(handle.state(), "available")
 
     def test_a_released_worker_does_not_end_a_declared_schedule(self):
         self.serve_with(VARVE)

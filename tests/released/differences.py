@@ -1,58 +1,45 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Reads the failures in the output of a released suite.
+"""Finds the differences from the last release's manual, and applies the accepted ones."""
 
-Many assertions are in shared helpers, so a line alone would stand for every test that reaches it.
-A failure is named by its test and its line, and by its count if it occurs more than once.
-"""
-
-import collections
-import functools
 import re
 
 
-def in_gtest(text):
-    for run in text.split("[ RUN      ] ")[1:]:
-        test = run.split("\n", 1)[0]
-        _, *parts = re.split(r"(?m)(\w+\.[ch]pp:\d+|unknown file): Failure$", run)
-        for line, message in zip(parts[::2], parts[1::2], strict=True):
-            step = re.search(r"(\w+\.txt:\d+): \$", message)
-            place = f"{step[1] if step else test} {line}"
-            keys = re.findall(r"(?m)^schema \S+: .*", message)
-            yield from [f"{place} {key}" for key in keys] or [place]
-
-
-def in_unittest(text):
-    for report in re.split(r"(?m)^(?:FAIL|ERROR): ", text)[1:]:
-        lines = re.findall(r'/(test_\w+\.py)", line (\d+)', report)
-        yield " ".join([report.split()[0], *(":".join(line) for line in lines[-1:])])
-
-
-def lines_like(pattern):
-    return functools.partial(re.findall, pattern, flags=re.M)
-
-
-# How each kind of suite names a failure, and the line that shows that it ran to its end.
-GTEST = (in_gtest, r" ran\.")
-UNITTEST = (in_unittest, r"^Ran [1-9]")
-MANUAL = (lines_like(r"^([\w/-]+\.md:\d+): (?!skipped)"), r"[1-9]\d* examples ran")
-FIRST_MANUAL = (
-    lines_like(r"^([\w/-]+\.md: (?:\$ .*|exit code \d+))"),
-    r"^[1-9]\d* \w+, \d+ differ",
-)
-C_CHECKS = (lines_like(r"^(line \d+|\w[^:\n]*): "), "")
-
-
-def differences(kind, text, code):
-    failures, end = kind
-    counts = collections.Counter(failures(text) if code else [])
-    found = {place if count == 1 else f"{place} ({count} times)" for place, count in counts.items()}
-    if code != bool(found) or not re.search(end, text, re.M):
+def in_output(text, code):
+    """The places that fail in the output of tests/docs/examples.py."""
+    found = set(re.findall(r"(?m)^([\w/-]+\.md:\d+): (?!skipped)", text))
+    if code != bool(found) or not re.search(r" [1-9]\d* examples ran", text):
         found.add(f"ended early with {code}")
     return found
 
 
-def missing_keys(released, seen):
-    """`released` has a line "PATH: KEY..." for each object. A schema lets most keys be absent."""
-    objects = re.findall(r"(?m)^([^#\s]+): (.*)", released)
-    keys = {f"{path}.{key}" for path, names in objects for key in names.split()}
-    return {f"missing key {key}" for key in keys - set(seen.splitlines())}
+def untested(released, todays):
+    """The places of the blocks that were `tested by` a file, and that no page has any longer."""
+    kept = {block.text for page in todays for block in page.blocks}
+    return {
+        f"{page.name}:{block.start} untested"
+        for page in released
+        for block in page.blocks
+        if block.tested_by and not any(text.startswith(block.text) for text in kept)
+    }
+
+
+def without_upgrade_step(accepted, upgrading):
+    """Yields a problem for each difference whose step is not in the page's newest section."""
+    newest = " ".join(upgrading.split("\n## ")[1].split())
+    for entry in accepted:
+        if "step" not in entry and "no_step" in entry and "edits" not in entry:
+            continue
+        if not entry.get("step") or entry["step"] not in newest:
+            yield f"no upgrade step: {entry['change']}"
+
+
+def follow_upgrade_steps(accepted, tree):
+    """Edits the release's pages. Returns a problem for each edit that does not apply."""
+    problems = []
+    for entry in accepted:
+        for name, old, new in entry.get("edits", []):
+            text = (tree / name).read_text()
+            if old not in text:
+                problems.append(f"accepted, but does not occur: {old} in {name}")
+            (tree / name).write_text(text.replace(old, new))
+    return problems

@@ -56,7 +56,8 @@ EntryRole role_in_log(const StoreMap& map, const model::TreeEntry& entry) {
   if (entry.name == k_document_checkpoint_name) {
     return EntryRole::checkpoint;
   }
-  return entry.name == k_committed_end_name ? EntryRole::cache : EntryRole::unknown;
+  return entry.name == k_committed_end_name || is_image_name(entry.name) ? EntryRole::cache
+                                                                         : EntryRole::unknown;
 }
 
 }  // namespace

@@ -7,9 +7,18 @@
 
 namespace varve::arena {
 
+// The engine's image of the documents, which it keeps next to the segments (section 12.2).
+inline constexpr model::EntryRule k_image_entry = {"seg_documents.*.bin", model::EntryKind::cache,
+                                                   model::EntryRule::unchecked};
+
+inline bool is_image_name(const std::string& name) {
+  return model::rule_for({&k_image_entry, 1}, name) != nullptr;
+}
+
 inline constexpr model::EntryRule k_entries[] = {
     {"vectors_data.bin", model::EntryKind::log, model::EntryRule::store},
     {"gen-*", model::EntryKind::log, model::EntryRule::store},
+    k_image_entry,
     {"seg_*.bin", model::EntryKind::log},
     {"documents.ckpt", model::EntryKind::log},
     {"CURRENT", model::EntryKind::metadata},
@@ -74,6 +83,7 @@ inline constexpr model::EntryRule k_entries[] = {
     {"tenants/*.*", model::EntryKind::saved, model::EntryRule::unchecked},
     {"tenants/*", model::EntryKind::log, model::EntryRule::store},
     {"tenant-locks", model::EntryKind::lock},
+    {"http-retries", model::EntryKind::metadata, model::EntryRule::unchecked},
     {"snapshots", model::EntryKind::metadata, model::EntryRule::unchecked},
 };
 

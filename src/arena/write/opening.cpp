@@ -116,7 +116,22 @@ Result<std::vector<WriteReport::Action>> remove_caches(const StoreMap& map, bool
   if (map.store_is_arena) {
     return {};
   }
-  return model::invalidate_caches(*map.store, k_entries, dry_run);
+  VARVE_ASSIGN(auto actions, model::invalidate_caches(*map.store, k_entries, dry_run));
+  const auto remove_image = [&](io::Directory& directory,
+                                const std::string& prefix) -> Result<void> {
+    VARVE_ASSIGN(auto removed, model::invalidate_caches(directory, {&k_image_entry, 1}, dry_run));
+    for (WriteReport::Action& action : removed) {
+      action.file.insert(0, prefix);
+      actions.push_back(std::move(action));
+    }
+    return {};
+  };
+  // The engine never removes an image that another program's compaction has left in the arena.
+  VARVE_TRY(remove_image(*map.arena, map.arena_prefix));
+  if (!map.live_sub.empty()) {
+    VARVE_TRY(remove_image(*map.live, map.live_prefix));
+  }
+  return actions;
 }
 
 namespace {

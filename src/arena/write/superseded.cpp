@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "arena/codec/entries.hpp"
 #include "arena/read/later_generations.hpp"
 #include "base/ensure.hpp"
 #include "io/take_after.hpp"
@@ -21,7 +22,7 @@ bool is_log_file(const io::DirectoryEntry& entry) {
   return entry.identity.type == io::FileType::regular &&
          (segment_number(name) || name == k_manifest_name || name == k_committed_end_name ||
           name == std::string(k_manifest_name) + std::string(k_sidecar_suffix) ||
-          is_staging_name(name, k_manifest_name));
+          is_staging_name(name, k_manifest_name) || is_image_name(name));
 }
 
 Result<std::vector<io::DirectoryEntry>> entries_by_name(const io::Directory& directory) {

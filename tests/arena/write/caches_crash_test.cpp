@@ -15,6 +15,7 @@ TEST(ArenaCacheCrashes, AChangedLogNeverHasItsOldCache) {
     put(files, "/store/vindex/graph", "old");
     put(files, "/store/vindex/rows", "old");
     put(files, "/store/nsg_index.bin", "old");
+    put(files, "/store/vectors_data.bin/seg_documents.b.bin", "old");
     put(files, "/store/notes.txt", "mine");
     must_open(files, "/store", k_small_fixed);  // creates the segment
     files.settle();
@@ -33,6 +34,7 @@ TEST(ArenaCacheCrashes, AChangedLogNeverHasItsOldCache) {
           text_of_file(*after, "/store/vectors_data.bin/seg_0.bin").contains("TXN");
       changed_states += changed ? 1 : 0;
       EXPECT_FALSE(changed && (has("vindex") || has("nsg_index.bin"))) << to_text(state.selection);
+      EXPECT_FALSE(changed && has("vectors_data.bin/seg_documents.b.bin"));
       EXPECT_EQ(has("vindex"), has("vindex/graph") && has("vindex/rows"));
       EXPECT_TRUE(has("notes.txt"));
       return !::testing::Test::HasFailure();

@@ -199,13 +199,18 @@ class Mutations(EngineTest):
                                 expect=None).stdout)["findings"]
         reported = {finding["file"].split("/")[1] for finding in ours
                     if finding["severity"] != "note"}
+        # Only the engine knows whether it ignores a key that Varve does not know.
+        undecided = {finding["file"].split("/")[1] for finding in ours
+                     if finding["code"] == "unsupported-payload"}
         disagreements = []
         for name, (done, schema, text) in trials.items():
             # One store at a time, because some records make the engine panic (101).
             engine = run(WARM / "warm-format", "verify", "--deep", data / "tenants" / name,
                          expect=(0, 10, 20, 30, 101))
             passes = engine.returncode <= 10
-            if passes != (done.returncode == 0) or passes == (name in reported):
+            misjudged = passes == (name in reported) and not (
+                name in undecided and '"more":' in text)
+            if passes != (done.returncode == 0) or misjudged:
                 said = re.findall(r"\[error\].*", engine.stdout) or engine.stderr[:300]
                 short = re.sub(r"(.{1,30}?)\1{20,}", r"\1...", text[:3000])[:500]
                 disagreements.append(f"schema {schema['version']} {short}: {said} {done.stderr}")

@@ -29,13 +29,13 @@ std::string payload_words(const PayloadContext& payloads, base::ByteSpan payload
   const PayloadView view = look_at_payload(payloads, payload, scratch);
   switch (view.what) {
     case PayloadClass::txn2:
-    case PayloadClass::txn3: {
+    case PayloadClass::txn3:
+    case PayloadClass::txn4: {
       if (!view.decoded) {
-        return "HMS-TXN-3, malformed";
+        return base::format("HMS-TXN-{}, malformed", view.version());
       }
       std::string out =
-          base::format("HMS-TXN-{}, {} mutation(s):", view.what == PayloadClass::txn2 ? 2 : 3,
-                       scratch.mutations.size());
+          base::format("HMS-TXN-{}, {} mutation(s):", view.version(), scratch.mutations.size());
       for (std::size_t i = 0; i < std::min<std::size_t>(scratch.mutations.size(), 4); ++i) {
         out += ' ';
         out += to_text(scratch.mutations[i].kind);

@@ -14,7 +14,8 @@ constexpr model::FieldSpec k_checkpoint_fields[] = {
     {"crc32", 8, 8, model::FieldType::hex64, "CRC-32 of the file from byte 16"},
     {"generation", 16, 8, model::FieldType::hex64, "CRC-32 of the generation's name"},
     {"dimensions", 24, 8, model::FieldType::u64, "of the store's vectors"},
-    {"features", 32, 8, model::FieldType::hex64, "bit 0: text in compressed blocks"},
+    {"features", 32, 8, model::FieldType::hex64,
+     "bit 0: text in compressed blocks; bit 1: derived tables"},
     {"reserved", 40, 32, model::FieldType::opaque, "flags and hints of later versions"},
     {"slots", 72, 8, model::FieldType::u64, "used and free"},
     {"chunks", 80, 8, model::FieldType::u64, "of all documents"},
@@ -37,7 +38,7 @@ std::string section_name(const Checkpoint& checkpoint, std::size_t number) {
   if (checkpoint.has_text_blocks()) {
     names.insert(names.end(), {"text dictionary", "text block table", "text blocks"});
   } else if (checkpoint.version >= 4) {
-    names.insert(names.end(), {"skip tables", "word positions"});
+    names.insert(names.end(), {"skip tables", "word positions", "derived tables"});
   }
   return number < names.size() ? names[number] : "section " + std::to_string(number);
 }

@@ -12,6 +12,7 @@
 #include "arena/commands/append.hpp"
 #include "arena/log/consumer_place.hpp"
 #include "arena/log/record_index.hpp"
+#include "arena/read/findings.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/read/store_map.hpp"
 #include "base/compression.hpp"
@@ -240,6 +241,7 @@ Result<std::vector<model::LogFile>> paired_segments(const model::FillWork& work)
 
 Result<std::vector<SideFile>> arena_side_files(const model::FillWork& work) {
   VARVE_ASSIGN(const StoreMap own, map_store(work.files, work.store));
+  VARVE_TRY(refuse_newer_files(own));
   std::vector<SideFile> out;
   const auto add_with_sidecar = [&](const std::string& file, const std::string& from) {
     const std::string suffix(k_sidecar_suffix);

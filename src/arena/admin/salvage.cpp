@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "arena/admin/bookmark_watch.hpp"
 #include "arena/admin/salvage_files.hpp"
 #include "arena/admin/salvaged_log.hpp"
 #include "arena/admin/salvaged_places.hpp"
@@ -17,6 +18,7 @@
 #include "arena/read/log_walk.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "arena/warm/key_trial.hpp"
+#include "arena/warm/newer_frames.hpp"
 #include "base/reasons.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/verdict_sink.hpp"
@@ -47,9 +49,16 @@ Result<base::Bytes> salvage_checkpoint(const StoreMap& map, std::uint64_t max_by
     if (outcome.locked) {
       findings.add(locked_checkpoint_finding(map));
     }
+    if (outcome.text_omitted) {
+      report.verdict = model::verdict_after(report.verdict, *outcome.text_omitted);
+      findings.add(*outcome.text_omitted);
+    }
     if (!outcome.fault) {
       report.add(model::make_range(map.checkpoint_path(), 0, bytes.size(), "checkpoint"));
       return bytes;
+    }
+    if (outcome.fault->is_newer) {
+      return newer_data_error(*outcome.fault, map.path);
     }
     if (outcome.fault->verdict == Verdict::unknown) {
       return std::unexpected(to_error(*outcome.fault));
@@ -73,7 +82,7 @@ class SalvageWalk : public ScratchHandler {
   struct Output {
     const RawChunk* chunk = nullptr;
     std::vector<std::pair<std::uint64_t, PayloadFault>> refused;  // number in the chunk
-    std::uint64_t frames = 0;
+    std::vector<BookmarkRole> bookmarks;                          // one for each frame
   };
 
   SalvageWalk(const PayloadContext& payloads, unsigned threads, FindingSink& findings,
@@ -92,6 +101,7 @@ class SalvageWalk : public ScratchHandler {
   Result<void> run(const StoreMap& map, const WalkOptions& walk, const SalvageRequest& request) {
     keep_behind_end_ = request.options.contains("keep-frames-behind-end");
     dropped_ahead_ = map.start.ordinal;
+    has_transactions_ = !map.is_bare();
     for (std::size_t position = 0; position < map.segments.size(); ++position) {
       VARVE_ASSIGN(auto image, open_for_walk(map, position));
       at_ = 0;
@@ -115,16 +125,19 @@ class SalvageWalk : public ScratchHandler {
   void begin(Output& output, const RawChunk& chunk) {
     output.chunk = &chunk;
     output.refused.clear();
-    output.frames = 0;
+    output.bookmarks.clear();
   }
   void frame(Output& output, const PlannedFrame&, base::ByteSpan payload, unsigned worker) {
-    if (payloads_.rules_apply) {
-      const PayloadView view = look_at_payload(payloads_, payload, scratch_of(worker));
-      if (view.fault) {
-        output.refused.emplace_back(output.frames, *view.fault);
+    BookmarkRole bookmark = BookmarkRole::none;
+    if (has_transactions_) {
+      PayloadScratch& scratch = scratch_of(worker);
+      const PayloadView view = look_at_payload(payloads_, payload, scratch);
+      if (auto fault = fault_to_report(view, scratch.mutations); fault && payloads_.rules_apply) {
+        output.refused.emplace_back(output.bookmarks.size(), *std::move(fault));
       }
+      bookmark = bookmark_in(view, scratch.mutations);
     }
-    ++output.frames;
+    output.bookmarks.push_back(bookmark);
   }
 
   Result<bool> deliver(Output& output, std::span<const PlannedFrame> frames) {
@@ -136,7 +149,7 @@ class SalvageWalk : public ScratchHandler {
       bool bad = false;
       if (fault) {
         Finding finding = payload_finding(*context_, frames[i].offset, index_ + i, *fault);
-        bad = finding.severity == Severity::error && !model::is_beyond_salvage(finding);
+        bad = finding.verdict == Verdict::damaged && !model::is_beyond_salvage(finding);
         tell(std::move(finding));
       }
       at_ = frames[i].offset;
@@ -159,6 +172,7 @@ class SalvageWalk : public ScratchHandler {
         VARVE_TRY(save(range));
         continue;
       }
+      bookmarks.keep_frame(output.bookmarks[i], report_);
       report_.add(std::move(range));
       if (store_ != nullptr) {
         VARVE_TRY(store_->add(frames[i].header, output.chunk->data_of(frames[i])));
@@ -233,8 +247,12 @@ class SalvageWalk : public ScratchHandler {
           return {};
         }
       }
-      continues_ = keep_behind_end_ && finding.severity == Severity::error && behind->frame &&
+      continues_ = finding.severity == Severity::error && behind->frame &&
                    behind->frame->offset >= at_ && behind->frame->offset > end.offset;
+      if (continues_ && !keep_behind_end_) {  // a newer frame is never set aside
+        VARVE_ASSIGN(const auto newer, find_newer_frame(context, payloads_, behind->frame->offset));
+        continues_ = newer.has_value();
+      }
       reason_ = finding.code;
       tell(std::move(finding));
       if (behind->frame && end.kind == Kind::zero_header) {
@@ -272,6 +290,7 @@ class SalvageWalk : public ScratchHandler {
   }
 
   NumberFate numbers;
+  BookmarkWatch bookmarks;
 
  private:
   // Whether the bytes before `end` hold only records that were dropped lazily.
@@ -372,6 +391,7 @@ class SalvageWalk : public ScratchHandler {
   std::uint64_t lost_frame_ = 0;
   std::uint64_t dropped_ahead_ = 0;  // lazily dropped records that the walk has yet to pass
   bool keep_behind_end_ = false;
+  bool has_transactions_ = false;
   bool continues_ = false;  // at `at_`, although the log has ended
 };
 
@@ -416,6 +436,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
                                     const SalvageRequest& request, FindingSink& findings) {
   VARVE_ASSIGN(StoreMap map,
                pin_current_map([&] { return map_for_salvage(files, path, request); }));
+  VARVE_TRY(refuse_newer_files(map));
   // Only damage is salvaged, not what this build does not know. Copying a frame needs no key.
   const auto hindrance = std::ranges::find_if(map.findings, [&](const Finding& finding) {
     return (finding.verdict == Verdict::unknown && finding.code != reasons::k_key_missing) ||
@@ -429,7 +450,8 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   const std::vector<Finding> for_engine = check_engine_files(map, false);
   const auto unusable = std::ranges::find(for_engine, "unsupported-schema", &Finding::code);
   std::ranges::copy_if(for_engine, std::back_inserter(map.findings), [](const Finding& finding) {
-    return model::is_beyond_salvage(finding) || finding.verdict == Verdict::torn;
+    return model::is_beyond_salvage(finding) || finding.verdict == Verdict::torn ||
+           finding.is_newer;
   });
   if (unusable != for_engine.end()) {
     map.findings.push_back(*unusable);
@@ -481,6 +503,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
         SalvageWalk handler(payloads, walk.threads, sink, store.get(), places, output, report);
         VARVE_TRY(handler.run(map, walk, request));
         const bool renumbers = settle_numbers(map, handler.numbers, report);
+        handler.bookmarks.state_consequence(map, report);
         // A checkpoint may tie the log to its old name, and so to its old numbers.
         const bool moves_places = renumbers && map.is_bare() && checkpoint.empty();
         if (moves_places) {

@@ -11,11 +11,13 @@ namespace varve::arena {
 
 inline constexpr std::string_view k_txn2_magic{"HMS-TXN-2\0", 10};
 inline constexpr std::string_view k_txn3_magic{"HMS-TXN-3\0", 10};
+inline constexpr std::string_view k_txn4_magic{"HMS-TXN-4\0", 10};
 inline constexpr std::string_view k_txn_prefix = "HMS-TXN-";
 
 enum class TransactionForm : std::uint8_t {
   txn2,
   txn3,
+  txn4,       // as txn3, written for a transaction that ends with a bookmark
   other_txn,  // HMS-TXN-, other digits, NUL: newer or older than what is described
   unknown,
 };
@@ -27,6 +29,9 @@ inline TransactionForm form_of(base::ByteSpan payload) {
   }
   if (text.starts_with(k_txn3_magic)) {
     return TransactionForm::txn3;
+  }
+  if (text.starts_with(k_txn4_magic)) {
+    return TransactionForm::txn4;
   }
   if (!text.starts_with(k_txn_prefix)) {
     return TransactionForm::unknown;

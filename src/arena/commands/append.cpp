@@ -11,12 +11,14 @@
 #include "arena/log/losses.hpp"
 #include "arena/payload/engine_rules.hpp"
 #include "arena/payload/payload_line.hpp"
+#include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_frames.hpp"
 #include "arena/read/prove_run.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "arena/state/state_source.hpp"
 #include "arena/warm/key_trial.hpp"
+#include "arena/warm/newer_frames.hpp"
 #include "arena/write/create.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "arena/write/journal.hpp"
@@ -248,6 +250,32 @@ Result<std::vector<EarlierRemains>> earlier_hidden_frames(const StoreMap& map, C
   return earlier;
 }
 
+// No option lets a recovery cut off or clear a frame of a newer engine.
+Result<void> refuse_to_discard_newer(io::FileSystem& files, const std::string& path,
+                                     const WriteRequest& request) {
+  VARVE_ASSIGN(const StoreMap map, map_store(files, path, map_options(request)));
+  VARVE_TRY(refuse_newer_files(map));
+  const JournalOptions options = journal_options(request);
+  if (!map.schema || refusal_to_write(map) || map.segments.empty() ||
+      !(options.discard_frames_behind_end || options.keep_valid_prefix)) {
+    return {};
+  }
+  const auto refuse_from = [&](std::size_t position, std::uint64_t offset) -> Result<void> {
+    VARVE_ASSIGN(const auto image, map.open_segment(position));
+    VARVE_ASSIGN(
+        const auto newer,
+        find_newer_frame({map, position, *image}, PayloadContext::of(map.schema, map.key), offset));
+    return newer ? newer_data_error(*newer, path) : Result<void>();
+  };
+  VARVE_ASSIGN(const WriteBackPlan plan, plan_opening(map, options, {}));
+  VARVE_TRY(refuse_from(map.segments.size() - 1, plan.tail.end));
+  VARVE_ASSIGN(const auto earlier, find_earlier_remains(map));
+  for (const EarlierRemains& remains : earlier) {
+    VARVE_TRY(refuse_from(remains.position, remains.range.begin));
+  }
+  return {};
+}
+
 void report_clearing(const StoreMap& map, const EarlierRemains& remains, WriteReport& report) {
   report.actions.push_back(saving(map, remains.position, remains.range));
   report.actions.push_back({map.segment_path(map.segments[remains.position]), "clear",
@@ -409,6 +437,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
   if (request.options.contains("rewind-consumer") || request.options.contains("remove-consumer")) {
     return change_consumer(files, path, request);
   }
+  VARVE_TRY(refuse_to_discard_newer(files, path, request));
   if (request.dry_run) {
     VARVE_ASSIGN(const Rehearsal found, rehearse(files, path, request));
     VARVE_TRY(refuse_earlier_damage(found.map, request.threads));

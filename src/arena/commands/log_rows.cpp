@@ -248,13 +248,16 @@ void append_payload(std::string& out, const PayloadContext& context, base::ByteS
     out += '}';
     return;
   }
-  out += view.what == PayloadClass::txn3 ? "{\"txn\":3,\"$bytes\":\""
-         : context.encrypted && form_of(payload) == TransactionForm::unknown
-             ? "{\"encrypted\":true,\"$bytes\":\""
-             : "{\"$bytes\":\"";
+  out += '{';
+  if (view.is_binary()) {
+    out.append("\"txn\":").append(std::to_string(view.version())).append(",");
+  } else if (context.encrypted && form_of(payload) == TransactionForm::unknown) {
+    out += "\"encrypted\":true,";
+  }
+  out += "\"$bytes\":\"";
   base::append_base64(out, payload);
   out += '"';
-  if (view.what == PayloadClass::txn3 && view.decoded) {
+  if (view.is_binary() && view.decoded) {
     out += ",\"mutations\":";
     append_mutation_array(out, scratch.mutations);
   }

@@ -10,8 +10,8 @@ namespace varve::arena {
 
 namespace {
 
-constexpr std::string_view k_class_names[k_payload_classes] = {"HMS-TXN-2", "HMS-TXN-3",
-                                                               "encrypted", "other", "refused"};
+constexpr std::string_view k_class_names[k_payload_classes] = {
+    "HMS-TXN-2", "HMS-TXN-3", "HMS-TXN-4", "encrypted", "other", "refused"};
 
 class Counter : public ScratchHandler {
  public:

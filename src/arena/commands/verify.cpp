@@ -2,6 +2,7 @@
 // `verify`: every frame, the ends, what stands behind them, and the payloads where store.json says
 // what they must be.
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -135,10 +136,11 @@ class Verifier : public ScratchHandler {
   }
   void frame(Output& output, const PlannedFrame& frame, base::ByteSpan payload, unsigned worker) {
     if (payloads_.rules_apply) {
-      const PayloadView view = look_at_payload(payloads_, payload, scratch_of(worker));
+      PayloadScratch& scratch = scratch_of(worker);
+      const PayloadView view = look_at_payload(payloads_, payload, scratch);
       ++output.classes[static_cast<std::size_t>(view.what)];
-      if (view.fault) {
-        output.issues.push_back({frame.offset, output.frames, *view.fault});
+      if (auto fault = fault_to_report(view, scratch.mutations)) {
+        output.issues.push_back({frame.offset, output.frames, *std::move(fault)});
       }
     }
     ++output.frames;
@@ -402,7 +404,8 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
     findings.add(std::move(finding));
   }
   const IndexedEnd indexed{indexed_log_end(map_)};
-  if (!map_.live || (map_.refusal && map_.refusal->reason == reasons::k_unsupported_format)) {
+  if (!map_.live ||
+      std::ranges::contains(map_.findings, reasons::k_unsupported_format, &Finding::code)) {
     return report;
   }
   WalkOptions options = walk_options(Policy::report, request.threads);
@@ -414,7 +417,7 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
     return report;
   }
 
-  if (map_.starts_with_checkpoint()) {
+  if (map_.starts_with_checkpoint() || (map_.document_checkpoint && map_.newer_schema)) {
     VARVE_TRY(verify_checkpoint(map_, payloads_, options.max_unit_bytes, report, findings));
   }
   options.search_past_end = false;  // the verifier does, and also reports remains without a frame

@@ -32,6 +32,7 @@ constexpr std::string_view k_integer_paths[] = {
     "/AuditPending/signature",
     "/AuditPending/effectId",
     "/AuditAcknowledged/id",
+    "/Bookmark",
 };
 
 class IntegerRewriter {

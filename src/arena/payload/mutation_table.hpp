@@ -106,6 +106,7 @@ inline constexpr std::array<MutationSpec, k_mutation_kinds> k_mutations = {
                    {"effectId", ValueType::any}},
                   6),
     mutation_spec("AuditAcknowledged", false, {{"id", ValueType::any}}, 6),
+    MutationSpec{"Bookmark", false, {}, 0, 0},
     MutationSpec{"unknown", false, {}, 0, 0},
 };
 

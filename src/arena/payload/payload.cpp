@@ -32,8 +32,9 @@ PayloadView look_at_payload(const PayloadContext& context, base::ByteSpan payloa
   const TransactionForm form = form_of(view.text);
   switch (form) {
     case TransactionForm::txn2:
-    case TransactionForm::txn3: {
-      const bool binary = form == TransactionForm::txn3;
+    case TransactionForm::txn3:
+    case TransactionForm::txn4: {
+      const bool binary = form != TransactionForm::txn2;
       const auto fault =
           binary ? decode_txn3(view.text, context.rules, scratch.mutations, scratch.text)
                  : decode_transaction(view.text, context.rules, scratch.mutations);
@@ -41,7 +42,11 @@ PayloadView look_at_payload(const PayloadContext& context, base::ByteSpan payloa
       if (fault && context.rules_apply) {
         return refuse(*fault);
       }
-      view.what = binary ? PayloadClass::txn3 : fault ? PayloadClass::opaque : PayloadClass::txn2;
+      if (binary) {
+        view.what = form == TransactionForm::txn4 ? PayloadClass::txn4 : PayloadClass::txn3;
+      } else if (!fault) {
+        view.what = PayloadClass::txn2;
+      }
       if (context.engine_rules && context.rules_apply) {
         if (const char* rule = engine_fault(scratch.mutations, form, context.rules)) {
           view.fault = {k_engine_refuses, 0, rule};
@@ -51,7 +56,7 @@ PayloadView look_at_payload(const PayloadContext& context, base::ByteSpan payloa
     }
     case TransactionForm::other_txn:
       if (context.rules_apply) {
-        return refuse({"unsupported-payload", 0, "an unsupported transaction form"});
+        return refuse({k_unsupported_payload, 0, "an unsupported transaction form"});
       }
       return view;
     case TransactionForm::unknown:
@@ -63,9 +68,16 @@ PayloadView look_at_payload(const PayloadContext& context, base::ByteSpan payloa
   return view;
 }
 
+std::optional<PayloadFault> fault_to_report(const PayloadView& view,
+                                            std::span<const Mutation> mutations) {
+  // The rules of the engine that we know say nothing about a record of a newer one.
+  const auto unknown_key = unknown_key_fault(mutations);
+  return unknown_key ? unknown_key : view.fault;
+}
+
 void encode_for_store(const PayloadContext& context, std::span<const Mutation> mutations,
                       std::string& out) {
-  if (context.binary) {
+  if (context.binary || sets_bookmark(mutations)) {
     encode_txn3(mutations, out);
   } else {
     encode_transaction(mutations, out);

@@ -42,17 +42,22 @@ struct PayloadContext {
 enum class PayloadClass : std::uint8_t {
   txn2,
   txn3,       // has the magic; PayloadView::decoded says whether the rest is valid
+  txn4,       // as txn3
   encrypted,  // an envelope, and no key
   opaque,     // no known form, which an arena without store.json may hold
   refused,    // `fault` says why
 };
-inline constexpr std::size_t k_payload_classes = 5;
+inline constexpr std::size_t k_payload_classes = 6;
 
 struct PayloadView {
   PayloadClass what = PayloadClass::opaque;
   base::ByteSpan text;  // the payload, or the transaction in its envelope
   std::optional<PayloadFault> fault;
   bool decoded = false;  // the mutations are in the scratch; also if refused for an unknown one
+
+  bool is_binary() const { return what == PayloadClass::txn3 || what == PayloadClass::txn4; }
+  // The digit in the magic of a transaction that was not refused.
+  int version() const { return what == PayloadClass::txn4 ? 4 : is_binary() ? 3 : 2; }
 };
 
 // Scratch memory of one thread.
@@ -65,7 +70,12 @@ struct PayloadScratch {
 PayloadView look_at_payload(const PayloadContext& context, base::ByteSpan payload,
                             PayloadScratch& scratch);
 
-// Appends mutations in the form that the store writes.
+// What `verify` and `salvage` report about a payload; `mutations` are those of its scratch.
+std::optional<PayloadFault> fault_to_report(const PayloadView& view,
+                                            std::span<const Mutation> mutations);
+
+// Appends mutations in the form that the store writes. In every schema, that is the binary form if
+// they set a bookmark.
 void encode_for_store(const PayloadContext& context, std::span<const Mutation> mutations,
                       std::string& out);
 

@@ -125,8 +125,16 @@ Result<void> PayloadLineParser::compare_with_bytes(std::string_view array_token)
   return {};
 }
 
-Result<void> PayloadLineParser::take_mutations(std::string_view array_token, bool binary) {
+Result<void> PayloadLineParser::take_mutations(std::string_view array_token,
+                                               std::string_view form) {
+  if (!form.empty() && form != "2" && form != "3" && form != "4") {
+    return bad_line("\"mutations\" need a \"txn\" of 2, 3 or 4");
+  }
   VARVE_TRY(decode_mutations(array_token));
+  if (form == "4" && !sets_bookmark(mutations_)) {
+    return bad_line("with a \"txn\" of 4, the last mutation must be a Bookmark");
+  }
+  const bool binary = form.empty() ? binary_ || sets_bookmark(mutations_) : form != "2";
   encoded_.clear();
   (binary ? encode_txn3 : encode_transaction)(mutations_, encoded_);
   const base::ByteSpan bytes = base::as_bytes(encoded_);
@@ -156,9 +164,7 @@ Result<void> PayloadLineParser::take_payload(std::string_view object_token) {
     return bad_line("a payload needs \"mutations\" or \"$bytes\"");
   }
   if (bytes.empty()) {
-    return form.empty() || form == "2" || form == "3"
-               ? take_mutations(mutations, form.empty() ? binary_ : form == "3")
-               : bad_line("\"mutations\" need a \"txn\" of 2 or 3");
+    return take_mutations(mutations, form);
   }
   VARVE_ASSIGN(payload_, bytes_of(bytes, base::from_base64));
   return mutations.empty() ? Result<void>() : compare_with_bytes(mutations);

@@ -40,7 +40,7 @@ class PayloadLineParser {
   Result<void> parse_json(std::string_view line);
   Result<void> take_value(std::string_view token);
   Result<void> take_payload(std::string_view object_token);
-  Result<void> take_mutations(std::string_view array_token, bool binary);
+  Result<void> take_mutations(std::string_view array_token, std::string_view form);
   Result<void> decode_mutations(std::string_view array_token);
   Result<void> compare_with_bytes(std::string_view array_token);
 

@@ -19,6 +19,8 @@ class RecordReader {
 
   bool good() const { return fault_text_ == nullptr; }
   const char* fault_text() const { return fault_text_; }
+  // Whether the fault is a tag, flag or version that a newer engine may have defined.
+  bool is_newer() const { return is_newer_; }
   std::uint64_t fault_offset() const { return fault_offset_; }
   std::size_t position() const { return cursor_.position(); }
   bool at_end() const { return cursor_.at_end(); }
@@ -37,6 +39,12 @@ class RecordReader {
       fail_at(value_offset_, what);
     }
     return good();
+  }
+
+  // As check(), for a fault that is_newer().
+  bool check_known(bool is_known, const char* what) {
+    is_newer_ = is_newer_ || (good() && !is_known);
+    return check(is_known, what);
   }
 
   std::uint8_t byte() {
@@ -105,6 +113,7 @@ class RecordReader {
   std::uint64_t value_offset_ = 0;
   std::uint64_t fault_offset_ = 0;
   const char* fault_text_ = nullptr;
+  bool is_newer_ = false;
 };
 
 }  // namespace varve::arena

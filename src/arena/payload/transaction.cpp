@@ -89,6 +89,9 @@ void encode_mutation(const Mutation& mutation, std::string& out) {
   if (mutation.kind == MutationKind::unknown) {
     out.append("{").append(mutation.values[0]).append(":");
     append_compact(out, mutation.values[1]);
+  } else if (mutation.kind == MutationKind::bookmark) {
+    out.append("{\"").append(to_text(mutation.kind)).append("\":");
+    append_compact(out, mutation.values[0]);
   } else {
     out.append("{\"").append(to_text(mutation.kind)).append("\":");
     append_members(out, keys_of(mutation.kind), mutation.values, mutation.source);
@@ -231,6 +234,23 @@ std::vector<Chunk> chunks_of(std::string_view array_token) {
     return good;
   });
   return out;
+}
+
+std::string bookmark_of(std::string_view array_token) {
+  std::string bytes;
+  for (const std::string_view token : elements_of(array_token)) {
+    bytes += static_cast<char>(unsigned_integer(token).value_or(0));
+  }
+  return bytes;
+}
+
+std::string bookmark_text(std::string_view bytes) {
+  std::string out = "[";
+  for (const char byte : bytes) {
+    out += out.size() > 1 ? "," : "";
+    base::append_integer(out, unsigned{static_cast<unsigned char>(byte)});
+  }
+  return out + ']';
 }
 
 void append_vector(std::string& out, const SparseVector& vector) {

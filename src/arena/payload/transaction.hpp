@@ -18,7 +18,8 @@
 
 namespace varve::arena {
 
-inline constexpr std::size_t k_max_mutations = 4096;
+inline constexpr std::size_t k_max_mutations = 4096;  // besides a final bookmark
+inline constexpr std::size_t k_max_bookmark_bytes = 1024;
 inline constexpr std::size_t k_max_chunks = 4096;
 inline constexpr std::size_t k_max_children = 4094;
 inline constexpr std::size_t k_max_id_bytes = 65535;
@@ -46,9 +47,10 @@ enum class MutationKind : std::uint8_t {
   refresh_meaning_indices,
   audit_pending,
   audit_acknowledged,
-  unknown,  // a variant from a newer engine; its values are the tokens of its name and its body
+  bookmark,  // its only value is its body, an array of byte values
+  unknown,   // a variant from a newer engine; its values are the tokens of its name and its body
 };
-inline constexpr std::size_t k_mutation_kinds = 20;
+inline constexpr std::size_t k_mutation_kinds = 21;
 // "Vector", "StoredTriple"...: the variant name in JSON.
 std::string_view to_text(MutationKind kind);
 
@@ -60,7 +62,12 @@ struct Mutation {
   MutationKind kind = MutationKind::vector;
   std::array<std::string_view, k_max_mutation_fields> values;
   std::string_view source = {};  // the body as it was read, if it has keys outside the table
+  bool has_unknown_key = false;  // in its body, or in a chunk, vector or word positions within it
 };
+// Whether the transaction sets the store's bookmark, which only its last mutation can do.
+inline bool sets_bookmark(std::span<const Mutation> mutations) {
+  return !mutations.empty() && mutations.back().kind == MutationKind::bookmark;
+}
 // The keys of a kind, in the order in which they are written.
 std::span<const std::string_view> keys_of(MutationKind kind);
 
@@ -102,9 +109,13 @@ struct PayloadRules {
   bool of_store() const { return dimensions.has_value(); }
 };
 
-// Why a payload was refused. `word` is unsupported-payload or bad-payload (section 9).
+// The words of section 9 for a payload that breaks a rule, and for one from a newer engine.
+inline constexpr const char* k_bad_payload = "bad-payload";
+inline constexpr const char* k_unsupported_payload = "unsupported-payload";
+
+// Why a payload was refused.
 struct PayloadFault {
-  const char* word = "bad-payload";
+  const char* word = k_bad_payload;
   std::uint64_t offset = 0;  // in the payload, of the value that was refused
   const char* what = "";
   std::string names = {};  // continues `what` for the author of a line: the keys concerned
@@ -118,6 +129,9 @@ std::optional<PayloadFault> decode_transaction(base::ByteSpan payload, const Pay
 std::optional<PayloadFault> unknown_mutation_fault(base::ByteSpan payload,
                                                    const PayloadRules& rules,
                                                    std::span<const Mutation> mutations);
+
+// What `verify` reports for mutations with an unknown key. Readers and writers carry such keys.
+std::optional<PayloadFault> unknown_key_fault(std::span<const Mutation> mutations);
 
 // Decodes one mutation object ({"Vector":{...}}), as it also stands in HMS-TXN-3 elements.
 std::optional<PayloadFault> decode_mutation(std::string_view json, const PayloadRules& rules,
@@ -157,6 +171,9 @@ std::vector<std::string> ids_of(std::string_view array_token);
 std::vector<Chunk> chunks_of(std::string_view array_token);
 // The reverse: a compact array.
 std::string chunks_text(std::span<const Chunk> chunks);
+// The bytes of a Bookmark's body, and the reverse.
+std::string bookmark_of(std::string_view array_token);
+std::string bookmark_text(std::string_view bytes);
 // Appends {"dim":..,"indices":[..]}, with any unknown members last.
 void append_vector(std::string& out, const SparseVector& vector);
 

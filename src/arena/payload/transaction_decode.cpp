@@ -21,10 +21,13 @@ class Decoder {
 
   bool transaction(std::vector<Mutation>& out) {
     const bool good = reader_.array([&] {
-      if (out.size() == k_max_mutations) {
-        return refuse("more than 4096 mutations");
+      Mutation next;
+      if (!mutation(next)) {
+        return false;
       }
-      return mutation(out.emplace_back());
+      out.push_back(next);
+      return out.size() <= k_max_mutations + (sets_bookmark(out) ? 1 : 0) ||
+             refuse("more than 4096 mutations");
     });
     if (!good) {
       return refuse("not a JSON array of mutations");
@@ -39,10 +42,17 @@ class Decoder {
     return mutation(out) && (reader_.at_end() || refuse("bytes after the mutation"));
   }
 
-  PayloadFault fault() const { return fault_; }
+  PayloadFault fault() const {
+    PayloadFault out = fault_;
+    // A new key may relax the rules for its mutation, as vector_record did.
+    if (has_unknown_key_ && rules_.of_store()) {
+      out.word = k_unsupported_payload;
+    }
+    return out;
+  }
 
  private:
-  bool refuse(const char* what, const char* word = "bad-payload") {
+  bool refuse(const char* what, const char* word = k_bad_payload) {
     if (!refused_) {
       refused_ = true;
       fault_ = {word, reader_.position(),
@@ -69,8 +79,15 @@ class Decoder {
   // Takes the result of a check in value_rules.hpp.
   bool require(const char* broken_rule) { return broken_rule == nullptr || refuse(broken_rule); }
 
+  bool unknown_member() {
+    has_unknown_key_ = true;
+    std::string_view ignored;
+    return reader_.value(ignored);
+  }
+
   bool mutation(Mutation& out) {
     std::size_t variants = 0;
+    has_unknown_key_ = false;
     const bool good = reader_.object([&](std::string_view key) {
       if (++variants > 1) {
         return refuse("a mutation with more than one key");
@@ -89,12 +106,22 @@ class Decoder {
       if (rules_.schema && *rules_.schema < spec->first_schema) {
         return refuse("a mutation that needs a newer schema than the store's");
       }
-      return body(*spec, out);
+      return out.kind == MutationKind::bookmark ? spanned(out.values[0], [&] { return bookmark(); })
+                                                : body(*spec, out);
     });
+    out.has_unknown_key = has_unknown_key_;
     if (!good) {
       return refuse("not a mutation object");
     }
     return variants == 1 || refuse("a mutation without a key");
+  }
+
+  bool bookmark() {
+    std::size_t size = 0;
+    std::uint64_t byte = 0;
+    return reader_.array([&] {
+      return ++size <= k_max_bookmark_bytes && integer(byte) && byte <= UINT8_MAX;
+    }) || refuse("a bookmark that is not an array of at most 1024 byte values");
   }
 
   bool body(const MutationSpec& spec, Mutation& out) {
@@ -119,7 +146,7 @@ class Decoder {
         vector_record_ = token == "true";
         return is_boolean && (!vector_record_ || require(vector_record_fault(rules_)));
       }
-      return reader_.value(token);
+      return unknown_member();
     });
     if (!good) {
       return refuse("not a mutation body");
@@ -239,9 +266,7 @@ class Decoder {
           return integer(index) && require(facts.add(index));
         });
       }
-      std::string_view ignored;
-      return name != "dim" && name != "indices" ? reader_.value(ignored)
-                                                : refuse("a duplicate key");
+      return name != "dim" && name != "indices" ? unknown_member() : refuse("a duplicate key");
     });
     if (good && !(has_dim && has_indices)) {
       constexpr std::array<std::string_view, 2> k_keys = {"dim", "indices"};
@@ -262,6 +287,7 @@ class Decoder {
     std::size_t count = 0;
     const bool good =
         inner.reader_.array([&] { return ++count <= k_max_chunks && inner.checked_vector(); });
+    has_unknown_key_ = has_unknown_key_ || inner.has_unknown_key_;
     return (good && count > 0) ||
            (inner.refused_ ? refuse_as(inner.fault_) : refuse("not an array of 1 to 4096 vectors"));
   }
@@ -330,6 +356,7 @@ class Decoder {
       return ++count <= k_max_chunks ? inner.chunk(vector_record_)
                                      : inner.refuse("more than 4096 chunks");
     });
+    has_unknown_key_ = has_unknown_key_ || inner.has_unknown_key_;
     if (inner.refused_) {
       return refuse_as(inner.fault_);
     }
@@ -341,9 +368,8 @@ class Decoder {
     ChunkFacts facts;
     const bool good = reader_.object([&](std::string_view key) {
       const auto at = std::ranges::find(k_chunk_keys, unescape(key, scratch_));
-      std::string_view ignored;
       if (at == k_chunk_keys.end()) {
-        return reader_.value(ignored);
+        return unknown_member();
       }
       const auto index = static_cast<std::size_t>(at - k_chunk_keys.begin());
       if (!tokens.values[index].empty()) {
@@ -404,7 +430,7 @@ class Decoder {
     }
     const auto state = vector_state_of(token);
     facts.state = state.value_or(VectorState::encoded);
-    return state.has_value() || refuse("an unknown vector_state", "unsupported-payload");
+    return state.has_value() || refuse("an unknown vector_state", k_unsupported_payload);
   }
 
   bool embedding(ChunkFacts& facts) {
@@ -448,11 +474,10 @@ class Decoder {
           return integer(number) && number <= UINT8_MAX;
         });
       }
-      std::string_view ignored;
-      return reader_.value(ignored);
+      return unknown_member();
     });
     if (facts.version > PositionFacts::k_whole_document) {
-      return refuse("word positions of an unknown version", "unsupported-payload");
+      return refuse("word positions of an unknown version", k_unsupported_payload);
     }
     return (good && facts.version != 0) || refuse("malformed word positions");
   }
@@ -462,7 +487,8 @@ class Decoder {
   std::string scratch_;
   PayloadFault fault_;
   bool refused_ = false;
-  bool vector_record_ = false;  // of the body that was read last
+  bool vector_record_ = false;    // of the body that was read last
+  bool has_unknown_key_ = false;  // in the mutation that was read last
 };
 
 }  // namespace
@@ -479,8 +505,15 @@ std::optional<PayloadFault> unknown_mutation_fault(base::ByteSpan payload,
   std::ranges::transform(std::span(k_mutations).first(kinds.size()), kinds.begin(),
                          &MutationSpec::name);
   return PayloadFault{
-      "unsupported-payload", static_cast<std::uint64_t>(offset), "a mutation of an unknown kind",
+      k_unsupported_payload, static_cast<std::uint64_t>(offset), "a mutation of an unknown kind",
       ": " + model::quoted_key(text_of(found->values[0])) + model::accepted("kinds", kinds)};
+}
+
+std::optional<PayloadFault> unknown_key_fault(std::span<const Mutation> mutations) {
+  if (std::ranges::none_of(mutations, &Mutation::has_unknown_key)) {
+    return std::nullopt;
+  }
+  return PayloadFault{k_unsupported_payload, 0, "a mutation with an unknown key"};
 }
 
 std::optional<PayloadFault> decode_transaction(base::ByteSpan payload, const PayloadRules& rules,
@@ -494,9 +527,11 @@ std::optional<PayloadFault> decode_transaction(base::ByteSpan payload, const Pay
   if (decoder.transaction(out)) {
     return unknown_mutation_fault(payload, rules, out);
   }
-  out.clear();
   PayloadFault fault = decoder.fault();
   fault.offset += k_txn2_magic.size();
+  // An unknown mutation may have changed the rules for those that follow it.
+  fault = unknown_mutation_fault(payload, rules, out).value_or(fault);
+  out.clear();
   return fault;
 }
 

@@ -56,7 +56,7 @@ class BinaryDecoder : public RecordReader {
   void transaction(std::vector<Mutation>& out) {
     bytes(k_txn3_magic.size());
     const std::uint64_t mutations = number();
-    check(mutations >= 1 && mutations <= k_max_mutations, "not 1 to 4096 mutations");
+    check(mutations >= 1 && mutations <= k_max_mutations + 1, "not 1 to 4096 mutations");
     dictionary();
     while (good() && out.size() < mutations) {
       Mutation& mutation = out.emplace_back();
@@ -65,12 +65,15 @@ class BinaryDecoder : public RecordReader {
         json_element(mutation);
       } else if (tag == txn3::k_document_tag) {
         document(mutation);
-      } else if (check(tag == txn3::k_delete_tag, "an unknown record tag")) {
+      } else if (tag == txn3::k_bookmark_tag) {
+        bookmark(mutation);
+      } else if (check_known(tag == txn3::k_delete_tag, "an unknown record tag")) {
         mutation.kind = MutationKind::delete_document;
         base::append_json_text(text_.emplace_back(), id());
         mutation.values[0] = text_.back();
       }
     }
+    check(mutations <= k_max_mutations || sets_bookmark(out), "not 1 to 4096 mutations");
     check(at_end(), "bytes after the last mutation");
   }
 
@@ -78,17 +81,12 @@ class BinaryDecoder : public RecordReader {
     if (good()) {
       return std::nullopt;
     }
-    return PayloadFault{word_, fault_offset() + inner_offset_, fault_text()};
+    return PayloadFault{is_newer() ? k_unsupported_payload : word_, fault_offset() + inner_offset_,
+                        fault_text()};
   }
 
  private:
   void require(const char* broken_rule) { check(broken_rule == nullptr, broken_rule); }
-
-  void unsupported_unless(bool condition, const char* what) {
-    if (good() && !check(condition, what)) {
-      word_ = "unsupported-payload";
-    }
-  }
 
   std::string_view id() {
     const std::string_view out = utf8();
@@ -116,9 +114,18 @@ class BinaryDecoder : public RecordReader {
       return;
     }
     if (const auto inner = decode_mutation(json, rules_, out)) {
+      out = {};
       fail_at(position() - json.size(), inner->what);
       word_ = inner->word;
       inner_offset_ = inner->offset;
+    }
+  }
+
+  void bookmark(Mutation& out) {
+    const std::string_view content = text();
+    if (check(content.size() <= k_max_bookmark_bytes, "a bookmark of more than 1024 bytes")) {
+      out.kind = MutationKind::bookmark;
+      out.values[0] = text_.emplace_back(bookmark_text(content));
     }
   }
 
@@ -126,7 +133,7 @@ class BinaryDecoder : public RecordReader {
     std::string& json = text_.emplace_back();
     const std::string_view document_id = id();
     const unsigned flags = byte();
-    check(flags <= (txn3::k_has_source | txn3::k_vector_record), "unknown document flags");
+    check_known(flags <= (txn3::k_has_source | txn3::k_vector_record), "unknown document flags");
     const bool vector_record = (flags & txn3::k_vector_record) != 0;
     json += '{';
     if (vector_record) {
@@ -186,8 +193,10 @@ class BinaryDecoder : public RecordReader {
       if (const char* broken_rule = chunk_fault(facts, vector_record, rules_)) {
         fail_at(begin, broken_rule);
       }
-      unsupported_unless(decoded_bytes_ + json.size() <= k_max_decoded_bytes,
-                         "mutations that decode to more than 512 MiB");
+      if (good() && !check(decoded_bytes_ + json.size() <= k_max_decoded_bytes,
+                           "mutations that decode to more than 512 MiB")) {
+        word_ = "limit";
+      }
     });
   }
 
@@ -202,7 +211,7 @@ class BinaryDecoder : public RecordReader {
     ChunkFacts facts;
     const unsigned flags = byte();
     const unsigned state = (flags >> txn3::k_state_shift) & 3U;
-    if (check(state < k_vector_states.size(), "an invalid vector state")) {
+    if (check_known(state < k_vector_states.size(), "an unknown vector state")) {
       facts.state = static_cast<VectorState>(state);
     }
     facts.analyzed = (flags & txn3::k_analyzed) != 0;
@@ -288,8 +297,8 @@ class BinaryDecoder : public RecordReader {
   std::string positions(PositionFacts& facts) {
     facts.version = byte();
     check(facts.version != 0, "malformed word positions");
-    unsupported_unless(facts.version <= PositionFacts::k_whole_document,
-                       "word positions of an unknown version");
+    check_known(facts.version <= PositionFacts::k_whole_document,
+                "word positions of an unknown version");
     std::string json = "\"" + std::string(k_positions_key) + "\":{\"version\":";
     base::append_integer(json, facts.version);
     json += ",\"offsets\":";
@@ -310,7 +319,7 @@ class BinaryDecoder : public RecordReader {
   std::vector<std::uint64_t> numbers_;  // of the current chunk's terms
   std::uint64_t used_term_bytes_ = 0;
   std::uint64_t decoded_bytes_ = 0;
-  const char* word_ = "bad-payload";
+  const char* word_ = k_bad_payload;
   std::uint64_t inner_offset_ = 0;  // of a fault within a JSON element
 };
 
@@ -329,11 +338,13 @@ std::optional<PayloadFault> decode_txn3(base::ByteSpan payload, const PayloadRul
   out.clear();
   BinaryDecoder decoder(payload, rules, text);
   decoder.transaction(out);
-  if (const auto fault = decoder.fault()) {
+  // An unknown mutation may have changed the rules for those that follow it.
+  auto unknown = unknown_mutation_fault(payload, rules, out);
+  auto fault = decoder.fault();
+  if (fault) {
     out.clear();
-    return fault;
   }
-  return unknown_mutation_fault(payload, rules, out);
+  return unknown ? unknown : fault;
 }
 
 }  // namespace varve::arena

@@ -31,7 +31,7 @@ class BinaryEncoder {
  public:
   // `binary[i]`: mutations[i] gets a binary record.
   base::Bytes encode(std::span<const Mutation> mutations, const std::vector<bool>& binary) {
-    out_.text(k_txn3_magic);
+    out_.text(sets_bookmark(mutations) ? k_txn4_magic : k_txn3_magic);
     out_.varint(mutations.size());
     for (std::size_t i = 0; i < mutations.size(); ++i) {
       if (binary[i] && mutations[i].kind == MutationKind::document) {
@@ -47,6 +47,9 @@ class BinaryEncoder {
         text(json);
       } else if (mutations[i].kind == MutationKind::document) {
         document(mutations[i]);
+      } else if (mutations[i].kind == MutationKind::bookmark) {
+        out_.u8(txn3::k_bookmark_tag);
+        text(bookmark_of(mutations[i].values[0]));
       } else {
         out_.u8(txn3::k_delete_tag);
         string(mutations[i].values[0]);
@@ -206,7 +209,7 @@ class BinaryEncoder {
 // Whether the mutation's binary record decodes to exactly the same JSON.
 bool fits_binary(const Mutation& mutation) {
   if (mutation.kind != MutationKind::document && mutation.kind != MutationKind::delete_document) {
-    return false;
+    return mutation.kind == MutationKind::bookmark;
   }
   const base::Bytes payload = BinaryEncoder().encode({&mutation, 1}, {true});
   std::vector<Mutation> decoded;

@@ -124,10 +124,11 @@ constexpr std::size_t k_effect_bytes = 125;
 constexpr std::size_t k_effect_operation_at = 24;
 constexpr std::uint32_t k_first_effects_schema = 6;
 
+constexpr unsigned k_last_effect_operation = 3;
+
 bool is_valid_effect(base::ByteSpan record) {
   constexpr std::uint32_t k_crc32_residue = 0x2144DF1C;  // of any bytes followed by their CRC
-  const unsigned operation = base::u8(record[k_effect_operation_at]);
-  return operation >= 1 && operation <= 3 && base::crc32(record) == k_crc32_residue;
+  return base::u8(record[k_effect_operation_at]) != 0 && base::crc32(record) == k_crc32_residue;
 }
 
 Result<void> check_audit_effects(const StoreMap& map, std::vector<Finding>& out) {
@@ -152,11 +153,19 @@ Result<void> check_audit_effects(const StoreMap& map, std::vector<Finding>& out)
   }
   constexpr std::size_t k_effects_per_read = 2048;
   buffer.resize(k_effects_per_read * k_effect_bytes);
+  bool has_newer = false;
   for (std::uint64_t at = got;; at += got) {
     VARVE_ASSIGN(got, (*file)->read_at(buffer, at));
     for (std::size_t i = 0; i + k_effect_bytes <= got; i += k_effect_bytes) {
       if (!is_valid_effect(base::ByteSpan(buffer).subspan(i, k_effect_bytes))) {
         return refuse("audit-effects-invalid", "a record is corrupt", at + i);
+      }
+      if (base::u8(buffer[i + k_effect_operation_at]) > k_last_effect_operation &&
+          !std::exchange(has_newer, true)) {
+        out.push_back(
+            as_newer(error_finding("audit-effects-unsupported", map.store_file(k_effects_name),
+                                   "a record has an unknown operation")));
+        out.back().offset = at + i;
       }
     }
     if (got < buffer.size()) {

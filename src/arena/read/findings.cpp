@@ -4,6 +4,7 @@
 #include "arena/log/losses.hpp"
 #include "arena/payload/engine_rules.hpp"
 #include "base/format.hpp"
+#include "base/reasons.hpp"
 #include "model/beyond_salvage.hpp"
 #include "model/lost_records.hpp"
 
@@ -169,14 +170,30 @@ Finding behind_finding(const SegmentContext& segment, const BehindEnd& behind) {
   return finding;
 }
 
+Finding as_newer(Finding finding) {
+  finding.verdict = Verdict::unknown;
+  finding.is_newer = true;
+  finding.message += "; it is intact, and a newer Warm may have written it";
+  return finding;
+}
+
+std::unexpected<Error> newer_data_error(const Finding& finding, const std::string& path) {
+  return fail(ErrorCode::unsupported, reasons::k_newer_data,
+              base::format("{}: {}; the store is unchanged, and needs a newer Varve or the engine",
+                           finding.file, finding.message),
+              path);
+}
+
+Result<void> refuse_newer_files(const StoreMap& map) {
+  if (const auto& newer = map.newer_schema ? map.newer_schema : map.newer_manifest) {
+    return newer_data_error(*newer, map.path);
+  }
+  return {};
+}
+
 Finding payload_finding(const SegmentContext& segment, std::uint64_t frame_offset,
                         std::uint64_t index, const PayloadFault& fault) {
   Finding finding;
-  const bool unsupported = std::string_view(fault.word) == "unsupported-payload";
-  finding.severity = unsupported ? Severity::warning : Severity::error;
-  if (std::string_view(fault.word) == "decrypt-failed") {
-    finding.verdict = Verdict::unknown;  // the passphrase may be wrong
-  }
   finding.code = fault.word;
   finding.file = segment.path();
   finding.offset = frame_offset;
@@ -190,6 +207,10 @@ Finding payload_finding(const SegmentContext& segment, std::uint64_t frame_offse
     return model::beyond_salvage(std::move(finding));
   }
   finding.message = base::format("{} (byte {} of the payload)", fault.what, fault.offset);
+  finding.verdict = finding.code == k_bad_payload ? Verdict::damaged : Verdict::unknown;
+  if (finding.code == k_unsupported_payload && segment.map.schema) {  // else any bytes are legal
+    return as_newer(std::move(finding));
+  }
   return finding;
 }
 

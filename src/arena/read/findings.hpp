@@ -23,7 +23,14 @@ std::optional<Finding> committed_end_finding(const SegmentContext& segment, std:
 // What stands behind the end: `frames-behind-end`, an error, or `remains-behind-end`, a note.
 Finding behind_finding(const SegmentContext& segment, const BehindEnd& behind);
 
-// A payload that breaks a rule (bad-payload, damaged) or is of a newer kind (a warning).
+// Marks an error as one about an intact unit that a newer engine wrote.
+Finding as_newer(Finding finding);
+// The error of a repair that cannot keep the unit of such a finding.
+std::unexpected<Error> newer_data_error(const Finding& finding, const std::string& path);
+// That error if a sidecar confirms a newer store.json or format.json, which no repair may replace.
+Result<void> refuse_newer_files(const StoreMap& map);
+
+// A payload that breaks a rule (damaged), or that is newer, too large or locked (unknown).
 Finding payload_finding(const SegmentContext& segment, std::uint64_t frame_offset,
                         std::uint64_t index, const PayloadFault& fault);
 

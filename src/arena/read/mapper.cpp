@@ -6,6 +6,7 @@
 
 #include "arena/codec/generation_name.hpp"
 #include "arena/read/engine_calls.hpp"
+#include "arena/read/findings.hpp"
 #include "arena/read/side_files.hpp"
 #include "arena/read/store_around.hpp"
 #include "arena/read/store_map.hpp"
@@ -33,6 +34,13 @@ std::string editing_trace(std::string_view text, bool is_bare_name) {
   return {};
 }
 
+constexpr const char* k_log_beside_store = "log-beside-store";
+
+bool is_part_of_log(const io::DirectoryEntry& entry) {
+  return entry.identity.type == io::FileType::directory ? valid_generation_name(entry.name)
+                                                        : segment_number(entry.name).has_value();
+}
+
 class Mapper {
  public:
   Mapper(io::FileSystem& files, const MapOptions& options) : files_(files), options_(options) {}
@@ -43,6 +51,7 @@ class Mapper {
     VARVE_TRY(find_arena(path));
     VARVE_TRY(read_schema());
     VARVE_TRY(list_arena());
+    VARVE_TRY(list_store());
     VARVE_TRY(find_live());
     if (map_.live) {
       VARVE_TRY(read_manifests());
@@ -129,9 +138,14 @@ class Mapper {
     auto schema = parse_schema(*text);
     if (schema) {
       map_.schema = *std::move(schema);
-    } else {
-      schema.error().message += editing_trace(*text, false);
-      from_error(schema.error(), map_.store_file(k_schema_name));
+      return {};
+    }
+    schema.error().message += editing_trace(*text, false);
+    from_error(schema.error(), map_.store_file(k_schema_name));
+    VARVE_ASSIGN(const bool is_intact, matches_sidecar(*map_.store, k_schema_name, *text));
+    if (is_intact && schema.error().code == ErrorCode::unsupported) {
+      map_.findings.back() = as_newer(std::move(map_.findings.back()));
+      map_.newer_schema = map_.findings.back();
     }
     return {};
   }
@@ -147,6 +161,10 @@ class Mapper {
       map_.standalone = map_.standalone || (map_.store_is_arena && entry.name == k_standalone_name);
     }
     std::ranges::sort(map_.generations, {}, &Generation::name);
+    return {};
+  }
+
+  Result<void> list_store() {
     if (map_.store_is_arena) {
       return {};
     }
@@ -158,6 +176,19 @@ class Mapper {
       }
     }
     std::ranges::sort(map_.abandoned);
+    // Given a log's directory, the engine creates a store in it and ignores the log. Reading only
+    // one of the two would hide the records of the other.
+    const auto log = std::ranges::find_if(around, is_part_of_log);
+    if (log == around.end()) {
+      return {};
+    }
+    const std::string message =
+        "this directory has both a log and a store of Warm, as after Warm was given a log's path; "
+        "to use the log again, move vectors_data.bin, store.json and store.json.crc32 elsewhere";
+    if (options_.engine == nullptr) {  // the caller wants the log
+      return fail(ErrorCode::unsupported, k_log_beside_store, message, map_.path);
+    }
+    damaged(k_log_beside_store, map_.store_file(log->name), message, {}, {}, Verdict::unknown);
     return {};
   }
 
@@ -243,6 +274,10 @@ class Mapper {
     if (!manifest) {
       manifest_bad_ = true;
       from_error(manifest.error(), prefix + std::string(k_manifest_name));
+      VARVE_ASSIGN(const bool is_intact, matches_sidecar(directory, k_manifest_name, *text));
+      if (is_intact && manifest.error().code == ErrorCode::unsupported) {
+        map_.newer_manifest = map_.findings.back();  // not is_newer: no frame can be verified
+      }
       return std::optional<Manifest>();
     }
     return *manifest;
@@ -286,7 +321,7 @@ class Mapper {
 
   void note_checkpoint() {
     map_.document_checkpoint = true;
-    if (map_.starts_with_checkpoint()) {
+    if (map_.starts_with_checkpoint() || map_.newer_schema) {
       note("checkpoint", map_.checkpoint_path(),
            "the documents in this file are part of the state, but not of the log");
     } else if (map_.schema) {

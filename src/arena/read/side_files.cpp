@@ -69,6 +69,13 @@ Result<void> check_sidecar(const io::Directory& directory, std::string_view name
 
 }  // namespace
 
+Result<bool> matches_sidecar(const io::Directory& directory, std::string_view name,
+                             std::string_view text) {
+  VARVE_ASSIGN(const auto sidecar,
+               read_small_file(directory, std::string(name).append(k_sidecar_suffix)));
+  return sidecar && parse_sidecar(*sidecar) == base::crc32(base::as_bytes(text));
+}
+
 Result<bool> skip_corrupt_spare_manifest(StoreMap& map, const std::optional<Geometry>& geometry) {
   if (map.live_sub.empty()) {
     return false;

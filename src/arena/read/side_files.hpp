@@ -13,6 +13,10 @@ namespace varve::arena {
 // `manifest-checksum` for each store.json or format.json that its sidecar does not match.
 Result<void> check_sidecars(StoreMap& map);
 
+// Whether the file `name`, whose content is `text`, has a sidecar and matches it.
+Result<bool> matches_sidecar(const io::Directory& directory, std::string_view name,
+                             std::string_view text);
+
 // The engine reads the live generation's format.json only if the arena has none. If the arena's is
 // valid and this spare copy is corrupt, takes the arena's, adds a warning, and returns true.
 Result<bool> skip_corrupt_spare_manifest(StoreMap& map, const std::optional<Geometry>& geometry);

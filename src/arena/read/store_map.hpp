@@ -76,6 +76,10 @@ struct StoreMap {
 
   std::optional<StoreSchema> schema;
   bool schema_present = false;
+  // The findings about a store.json and a format.json of an unknown version that match their
+  // sidecars. Without a sidecar, one flipped bit could explain the version.
+  std::optional<Finding> newer_schema;
+  std::optional<Finding> newer_manifest;
   std::optional<Manifest> manifest;
   Geometry geometry;
   bool manifest_lost = false;  // no manifest, and the segments do not look like version 1

@@ -6,6 +6,7 @@
 
 #include "arena/payload/mutation_table.hpp"
 #include "arena/payload/value_rules.hpp"
+#include "arena/read/findings.hpp"
 #include "arena/state/checkpoint_parts.hpp"
 #include "base/checksum.hpp"
 #include "base/format.hpp"
@@ -30,6 +31,12 @@ constexpr std::size_t k_chunks_word = 80;
 constexpr std::size_t k_documents_word = 96;
 constexpr std::size_t k_section_table = 120;
 
+// Bits of the feature word, and of the flags of version 4.
+constexpr std::uint64_t k_text_blocks_feature = 1;     // before version 4
+constexpr std::uint64_t k_derived_tables_feature = 2;  // version 4
+constexpr std::uint64_t k_positions_flag = 1;
+constexpr std::uint64_t k_positive_counts_flag = 2;
+
 // Section numbers.
 constexpr std::size_t k_slots_section = 5;
 constexpr std::size_t k_ids_section = 7;      // after its offsets
@@ -37,10 +44,11 @@ constexpr std::size_t k_records_section = 9;  // after its offsets
 constexpr std::size_t k_slot_bytes = 12;
 constexpr std::uint32_t k_free_slot = UINT32_MAX;
 
-std::unexpected<Error> newer_checkpoint(std::uint64_t offset) {
+// A newer version may compute its checksum differently, so the file may or may not be intact.
+std::unexpected<Error> unverifiable_checkpoint() {
   auto error = fail(ErrorCode::unsupported, "checkpoint-unsupported",
-                    "the document checkpoint is newer than this version supports");
-  error.error().offset = offset;
+                    "the document checkpoint has an unknown version, and cannot be verified");
+  error.error().offset = k_checkpoint_magic.size();
   return error;
 }
 
@@ -53,6 +61,26 @@ Result<void> require_word(base::ByteSpan file, std::size_t offset, std::uint64_t
   const std::uint64_t stored = header_word(file, offset);
   if (stored != computed) {
     return bad_checkpoint(offset, what, Number::hex64(stored), Number::hex64(computed));
+  }
+  return {};
+}
+
+Result<void> check_checksum(base::ByteSpan file) {
+  if (file.size() < k_checkpoint_header_bytes) {
+    return bad_checkpoint(0, "an invalid or truncated header");
+  }
+  return require_word(file, k_checksum_word, base::crc32(file.subspan(k_generation_word)),
+                      "a checksum mismatch");
+}
+
+Result<void> check_features(const Checkpoint& checkpoint) {
+  const bool has_flags = checkpoint.version == k_newest_checkpoint;
+  const std::uint64_t known = has_flags ? k_derived_tables_feature : k_text_blocks_feature;
+  if ((checkpoint.word(k_features_word) & ~known) != 0) {
+    return newer_checkpoint(k_features_word, "unknown feature bits");
+  }
+  if (has_flags && checkpoint.word(k_flags_word) > (k_positions_flag | k_positive_counts_flag)) {
+    return newer_checkpoint(k_flags_word, "unknown flags");
   }
   return {};
 }
@@ -217,7 +245,7 @@ class CheckpointDocuments {
     if (form == k_inline_text) {
       return reader.utf8();
     }
-    if (form == k_no_text || !reader.check(form == k_block_text, "an unknown form of text")) {
+    if (form == k_no_text || !reader.check_known(form == k_block_text, "an unknown form of text")) {
       return std::nullopt;
     }
     const std::uint64_t block = reader.number();
@@ -262,7 +290,7 @@ class CheckpointDocuments {
     constexpr unsigned k_is_whole = 8;
     const std::size_t begin = reader.position();
     const unsigned flags = reader.byte();
-    reader.check(flags < 2 * k_is_whole, "unknown chunk flags");
+    reader.check_known(flags < 2 * k_is_whole, "unknown chunk flags");
     const std::string id = (flags & k_own_id) != 0 ? std::string(reader.utf8())
                                                    : default_chunk_id(document_id, slot.chunk);
     reader.check(id_fault(id) == nullptr, "an invalid chunk id");
@@ -311,7 +339,11 @@ Finding checkpoint_finding(const StoreMap& map, const Error& error, std::string_
   finding.file = map.checkpoint_path();
   finding.unit = "checkpoint";
   finding.message += advice;
-  return finding;
+  if (error.reason != reasons::k_newer_data) {
+    return finding;
+  }
+  finding.code = "checkpoint-unsupported";
+  return as_newer(std::move(finding));
 }
 
 std::optional<Finding> omission(const StoreMap& map, const std::optional<Error>& fault,
@@ -323,6 +355,7 @@ std::optional<Finding> omission(const StoreMap& map, const std::optional<Error>&
   finding.code = code;
   finding.severity = severity;
   finding.verdict = Verdict::unknown;
+  finding.is_newer = severity == Severity::error;
   return finding;
 }
 
@@ -335,20 +368,22 @@ base::ByteSpan Checkpoint::section(std::size_t number) const {
   return base::ByteSpan(bytes).subspan(range.offset, range.length);
 }
 
-// Some writers of version 4, whose text is never compressed, put its flags in the feature word.
 bool Checkpoint::has_positions() const {
-  return version >= 4 && ((word(k_features_word) | word(k_flags_word)) & 1) != 0;
+  return version >= 4 && (word(k_flags_word) & k_positions_flag) != 0;
 }
 
-bool Checkpoint::has_text_blocks() const { return version < 4 && (word(k_features_word) & 1) != 0; }
+bool Checkpoint::has_text_blocks() const {
+  return (word(k_features_word) & k_text_blocks_feature) != 0;
+}
 
 Result<Checkpoint> decode_checkpoint(base::Bytes file, std::string_view generation,
                                      const PayloadContext& payloads) {
   Checkpoint out;
+  const bool may_be_encrypted = payloads.encrypted || !payloads.rules_apply;
   if (base::as_text(file).starts_with(k_sealed_checkpoint_magic) &&
-      file.size() >= k_sealed_checkpoint_header_bytes && payloads.encrypted) {
+      file.size() >= k_sealed_checkpoint_header_bytes && may_be_encrypted) {
     if (base::u8(file[k_sealed_checkpoint_magic.size()]) != 1) {
-      return newer_checkpoint(k_sealed_checkpoint_magic.size());
+      return unverifiable_checkpoint();
     }
     VARVE_TRY(check_binding(file, generation, payloads.rules));
     out.encrypted = true;
@@ -374,21 +409,19 @@ Result<Checkpoint> decode_checkpoint(base::Bytes file, std::string_view generati
   }
   out.version = base::u8(bytes[k_checkpoint_magic.size()]);
   if (out.version > k_newest_checkpoint) {
-    return newer_checkpoint(k_checkpoint_magic.size());
+    return out.encrypted || check_checksum(bytes)
+               ? newer_checkpoint(k_checkpoint_magic.size(), "an unknown version")
+               : unverifiable_checkpoint();
   }
   if (out.version == 0 || bytes.size() < k_checkpoint_header_bytes) {
     return bad_checkpoint(0, "an invalid or truncated header");
   }
   // The tag covers an encrypted file, whose plain form need not carry a checksum.
   if (!out.encrypted) {
-    VARVE_TRY(require_word(bytes, k_checksum_word, base::crc32(bytes.subspan(k_generation_word)),
-                           "a checksum mismatch"));
+    VARVE_TRY(check_checksum(bytes));
   }
   VARVE_TRY(check_binding(bytes, generation, payloads.rules));
-  // Bit 0: compressed text. Some writers of version 4 also put a flag of the postings in bit 1.
-  if (header_word(bytes, k_features_word) > (out.version == k_newest_checkpoint ? 3U : 1U)) {
-    return newer_checkpoint(k_features_word);
-  }
+  VARVE_TRY(check_features(out));
   VARVE_ASSIGN(out.sections, read_section_table(bytes));
   return out;
 }

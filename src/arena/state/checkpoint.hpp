@@ -3,11 +3,12 @@
 //
 //   0    "HMSCKP\0" and a version byte
 //   8    u64 words: CRC-32 of bytes 16 to the end, CRC-32 of the generation's name, dimensions,
-//        feature bits; from 72 the numbers of slots, chunks, words, documents and terms
+//        feature bits, flags; from 72 the numbers of slots, chunks, words, documents and terms
 //   120  offset and length of each section
 //   328  the sections, without gaps: two term dictionaries with their block tables, postings,
 //        slots, id offsets, ids, record offsets, records; then skip tables and word positions
-//        (version 4), or the dictionary, table and blocks of compressed text
+//        and perhaps derived tables (version 4), or the dictionary, table and blocks of compressed
+//        text
 //
 // An encrypted one is "HMSCKPE\1" and 32 more bytes of header, then an envelope of the plain file.
 #pragma once
@@ -48,14 +49,14 @@ struct Checkpoint {
 
 struct CheckpointSummary {
   std::uint64_t documents = 0;
-  // No bytes of the engine confirm the term index of versions 2 to 4 or compressed text. If either
+  // No bytes of the engine confirm the term index of versions 2 and 3 or compressed text. If either
   // does not decode although the checksum matches, it is null in the documents and is not damage.
   std::optional<Error> terms_fault;
   std::optional<Error> text_fault;
 };
 
-// Errors have an offset and no path: bad-checkpoint (damaged), checkpoint-unsupported and
-// decrypt-failed (unsupported), limit.
+// Errors have an offset and no path: bad-checkpoint (damaged); newer-data, checkpoint-unsupported
+// and decrypt-failed (unsupported); limit.
 
 // Decrypts the file and checks its checksum, its tie to the generation and its section table.
 Result<Checkpoint> decode_checkpoint(base::Bytes file, std::string_view generation,

@@ -16,6 +16,7 @@
 #include <array>
 
 #include "base/json_writer.hpp"
+#include "base/reasons.hpp"
 
 namespace varve::arena {
 
@@ -193,12 +194,21 @@ std::unexpected<Error> bad_checkpoint(std::uint64_t offset, const std::string& w
   return error;
 }
 
+std::unexpected<Error> newer_checkpoint(std::uint64_t offset, const std::string& what) {
+  auto error = bad_checkpoint(offset, what);
+  error.error().code = ErrorCode::unsupported;
+  error.error().reason = reasons::k_newer_data;
+  return error;
+}
+
 Result<void> checkpoint_outcome(const Checkpoint& checkpoint, const RecordReader& reader,
                                 base::ByteSpan input) {
-  if (!reader.good()) {
-    return bad_checkpoint(checkpoint.offset_of(input) + reader.fault_offset(), reader.fault_text());
+  if (reader.good()) {
+    return {};
   }
-  return {};
+  const std::uint64_t offset = checkpoint.offset_of(input) + reader.fault_offset();
+  return reader.is_newer() ? newer_checkpoint(offset, reader.fault_text())
+                           : bad_checkpoint(offset, reader.fault_text());
 }
 
 Result<void> DecodeBudget::spend(std::uint64_t bytes) {

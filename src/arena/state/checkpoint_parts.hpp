@@ -13,6 +13,9 @@ namespace varve::arena {
 // "the document checkpoint has <what>", as ErrorCode::damaged.
 std::unexpected<Error> bad_checkpoint(std::uint64_t offset, const std::string& what,
                                       Number expected = {}, Number actual = {});
+// The same for a tag, flag or version that is unknown although the checksum matches:
+// ErrorCode::unsupported with reasons::k_newer_data.
+std::unexpected<Error> newer_checkpoint(std::uint64_t offset, const std::string& what);
 // The fault of a reader of `input`, which is a part of the checkpoint.
 Result<void> checkpoint_outcome(const Checkpoint& checkpoint, const RecordReader& reader,
                                 base::ByteSpan input);

@@ -15,8 +15,9 @@ Finding refusal_of(const SegmentContext& segment, std::uint64_t offset, std::uin
   PayloadFault fault;
   switch (view.what) {
     case PayloadClass::txn3:
+    case PayloadClass::txn4:
       fault = {"unsupported-payload", 0,
-               "the payload is not valid HMS-TXN-3, so the log has no state"};
+               "the payload is not a valid binary transaction, so the log has no state"};
       break;
     case PayloadClass::encrypted:
       fault = {"decrypt-failed", 0,
@@ -29,11 +30,7 @@ Finding refusal_of(const SegmentContext& segment, std::uint64_t offset, std::uin
     default:
       fault = *view.fault;
   }
-  Finding finding = payload_finding(segment, offset, index, fault);
-  finding.severity = Severity::error;
-  finding.verdict =
-      std::string_view(fault.word) == "bad-payload" ? Verdict::damaged : Verdict::unknown;
-  return finding;
+  return payload_finding(segment, offset, index, fault);
 }
 
 class Folder {
@@ -108,7 +105,11 @@ class Folder {
         VARVE_TRY(refuse(refusal_of(*context_, frame.offset, index_, frame.view)));
       }
       for (std::size_t i = 0; i < frame.mutations; ++i) {
-        if (const char* rule = state_.apply(output.mutations[frame.first_mutation + i])) {
+        const Mutation& mutation = output.mutations[frame.first_mutation + i];
+        if (mutation.kind == MutationKind::bookmark && i + 1 != frame.mutations) {
+          continue;  // the engine ignores it too
+        }
+        if (const char* rule = state_.apply(mutation)) {
           VARVE_TRY(
               refuse(payload_finding(*context_, frame.offset, index_, {"bad-payload", 0, rule})));
         }

@@ -86,7 +86,8 @@ class Snapshot {
     VARVE_TRY(triples());
     VARVE_TRY(rules());
     VARVE_TRY(derived());
-    return audit_queue();
+    VARVE_TRY(audit_queue());
+    return bookmark();
   }
 
  private:
@@ -316,8 +317,19 @@ class Snapshot {
     return {};
   }
 
-  const LiveState& state_;
+  // Last, so that no start of the new log has the bookmark without its documents.
+  Result<void> bookmark() {
+    if (!state_.bookmark) {
+      return {};
+    }
+    const std::string body = bookmark_text(*state_.bookmark);
+    const Mutation mutation{MutationKind::bookmark, {body}};
+    std::string payload;
+    encode_transaction({&mutation, 1}, payload);
+    return write_(payload);
+  }
 
+  const LiveState& state_;
   const Write& write_;
   std::set<const Composition*> needed_;
   std::map<std::string, const Composition*> composed_;  // composites that stand in the new log

@@ -390,6 +390,9 @@ const char* LiveState::apply(const Mutation& mutation) {
     case MutationKind::audit_pending:
     case MutationKind::audit_acknowledged:
       return apply_audit(mutation);
+    case MutationKind::bookmark:
+      bookmark = bookmark_of(values[0]);
+      break;
     case MutationKind::unknown:
       keep_uninterpreted(mutation);
       break;
@@ -469,6 +472,9 @@ base::Hash128 LiveState::digest() const {
   }
   for (const AuditEntry& entry : audit_queue) {
     accumulate(sum, Identity("audit").number(position++).add(entry.body).hash());
+  }
+  if (bookmark) {
+    accumulate(sum, Identity("bookmark").add(*bookmark).hash());
   }
   return sum;
 }

@@ -143,6 +143,7 @@ class LiveState {
   std::map<std::string, LiveRelationType> relation_types;
   std::vector<LiveRule> rules;
   std::deque<AuditEntry> audit_queue;
+  std::optional<std::string> bookmark;  // its bytes; an empty one differs from none
   std::vector<UninterpretedMutation> uninterpreted;
 
  private:

@@ -240,6 +240,12 @@ Result<bool> write_queues(RowWriter& rows, const LiveState& state) {
     VARVE_ASSIGN(const bool go_on, rows.begin("audit").text(k_body, entry.body).end());
     if (!go_on) return false;
   }
+  if (state.bookmark) {
+    std::string body;
+    base::append_json_text_or_bytes(body, *state.bookmark);
+    VARVE_ASSIGN(const bool go_on, rows.begin("bookmark").text(k_body, body).end());
+    if (!go_on) return false;
+  }
   for (const UninterpretedMutation& mutation : state.uninterpreted) {
     VARVE_ASSIGN(
         const bool go_on,
@@ -276,7 +282,7 @@ std::span<const LineKey> keys_of_line(std::string_view kind) {
       {k_name}, {k_input_relations, Shape::json}, {k_output_relation}};
   static constexpr LineKey k_mutation[] = {{k_name}, {k_body, Shape::json}};
   if (kind == "mutation") return k_mutation;
-  if (kind == "audit") return std::span(k_mutation).last(1);
+  if (kind == "audit" || kind == "bookmark") return std::span(k_mutation).last(1);
   if (kind == "document") return k_document;
   if (kind == "derived") return k_derived;
   if (kind == "triple") return k_triple;

@@ -108,7 +108,8 @@ Result<void> StateSource::write(PayloadSink& sink) {
   return write_snapshot(state, [&](std::string_view json) -> Result<void> {
     std::string transaction;
     // Whatever does not decode here is rejected by confirm().
-    if (payloads_.binary && !decode_transaction(base::as_bytes(json), {}, scratch_.mutations)) {
+    if (!decode_transaction(base::as_bytes(json), {}, scratch_.mutations) &&
+        (payloads_.binary || sets_bookmark(scratch_.mutations))) {
       encode_txn3(scratch_.mutations, transaction);
     } else {
       transaction = json;

@@ -48,13 +48,13 @@ std::string fates(const SalvageReport& report, const std::string& file) {
 
 const std::string k_seg_0 = "vectors_data.bin/seg_0.bin";
 
-TEST(ArenaSalvage, FramesWhoseContentIsRefusedAreSetAsideNewerKindsAreKept) {
+TEST(ArenaSalvage, FramesWhoseContentIsRefusedAreSetAside) {
   io::SimulatedFileSystem files(unrecorded());
   put(files, "/store/store.json", k_schema_2);
   put(files, "/store/vectors_data.bin/format.json", manifest_text({4, k_large_segment_bytes}));
   put(files, "/store/vectors_data.bin/seg_0.bin",
       frame(txn(R"({"Delete":{"id":"x"}})"), 0) + frame("no transaction", 1) +
-          frame(std::string("HMS-TXN-9\0newer", 15), 2) + marker());
+          frame(txn(R"({"Delete":{"id":"y"}})"), 2) + marker());
   const Salvaged salvaged = must_salvage(files);
   EXPECT_EQ(fates(salvaged.report, k_seg_0),
             "kept 1 frames, set_aside 1 frame (bad-payload), kept 1 frames, rebuilt 0 end marker");

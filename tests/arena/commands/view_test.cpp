@@ -286,8 +286,8 @@ TEST(Payloads, RulesApplyWhereThereIsASchema) {
   const Row rows[] = {
       {txn(R"([{"Delete":{"id":"v"}}])"), Verdict::clean, ""},
       {txn(R"([{"Delete":{}}])"), Verdict::damaged, "bad-payload@0"},
-      {txn(R"([{"Unheard":{}}])"), Verdict::clean, "unsupported-payload@0"},
-      {"HMS-TXN-9" + zeros(1), Verdict::clean, "unsupported-payload@0"},
+      {txn(R"([{"Unheard":{}}])"), Verdict::unknown, "unsupported-payload@0"},
+      {"HMS-TXN-9" + zeros(1), Verdict::unknown, "unsupported-payload@0"},
       {"HMS-TXN-3" + zeros(1) + "\x01", Verdict::damaged, "bad-payload@0"},
       {"anything", Verdict::damaged, "bad-payload@0"},
   };

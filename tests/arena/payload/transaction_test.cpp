@@ -52,7 +52,8 @@ TEST(Transactions, Forms) {
   const auto form = [](std::string_view text) { return form_of(base::as_bytes(text)); };
   EXPECT_EQ(form(hex("48 4d 53 2d 54 58 4e 2d 32 00")), TransactionForm::txn2);
   EXPECT_EQ(form(hex("48 4d 53 2d 54 58 4e 2d 33 00")), TransactionForm::txn3);
-  EXPECT_EQ(form(std::string("HMS-TXN-4\0x", 11)), TransactionForm::other_txn);
+  EXPECT_EQ(form(std::string("HMS-TXN-4\0x", 11)), TransactionForm::txn4);
+  EXPECT_EQ(form(std::string("HMS-TXN-5\0x", 11)), TransactionForm::other_txn);
   EXPECT_EQ(form(std::string("HMS-TXN-10\0", 11)), TransactionForm::other_txn);
   EXPECT_EQ(form("HMS-TXN-2"), TransactionForm::unknown);
   EXPECT_EQ(form(std::string("HMS-TXN-\0", 9)), TransactionForm::unknown);
@@ -99,6 +100,7 @@ TEST(Transactions, EveryKindIsAcceptedAndCanonical) {
       R"([{"RefreshMeaningIndices":{}}])",
       R"([{"AuditPending":{"timestampMs":1,"op":"Delete","idHash":[1],"effectId":[2]}}])",
       R"([{"AuditAcknowledged":{"id":[2]}}])",
+      R"([{"Bookmark":[0,255]}])",
   };
   std::string all = "[";
   std::size_t kind = 0;

@@ -112,9 +112,9 @@ TEST(Txn3, CorruptPayloadsNameOffsetAndReason) {
   EXPECT_EQ(with(10, "00"), "10: not 1 to 4096 mutations");
   EXPECT_EQ(with(17, "04"), "17: a term that shares more bytes than its predecessor has");
   EXPECT_EQ(with(19, "72"), "19: terms that do not ascend");
-  EXPECT_EQ(with(20, "03"), "20: an unknown record tag");
+  EXPECT_EQ(with(20, "04"), "20: an unknown record tag");
   EXPECT_EQ(with(30, "5b"), "30: metadata that is not JSON");
-  EXPECT_EQ(with(33, "36"), "33: an invalid vector state");
+  EXPECT_EQ(with(33, "36"), "33: an unknown vector state");
   EXPECT_EQ(with(45, "08"), "33: a chunk whose text is not as long as its range");
   EXPECT_EQ(with(50, "00"), "50: indices that do not ascend");
   EXPECT_EQ(with(53, "02"), "53: term numbers that do not ascend within the dictionary");

@@ -106,6 +106,21 @@ TEST_F(ArenaCheckpoint, FaultsHaveAnOffsetAndAReason) {
   EXPECT_EQ(findings_with(patched(golden_, 7, "\x05")), "checkpoint-unsupported@7");
 }
 
+TEST_F(ArenaCheckpoint, IsNewerOnlyIfItsChecksumMatches) {
+  const auto is_newer = [&](const std::string& file) {
+    put(files_, path_, file);
+    const Verified verified = verify(files_, "/store");
+    EXPECT_EQ(verified.report.verdict, Verdict::unknown);
+    return std::ranges::any_of(verified.findings.findings(), &Finding::is_newer);
+  };
+  const std::string version_5 = patched(golden_, 7, "\x05");
+  EXPECT_FALSE(is_newer(flipped(version_5, 100, 1)));
+  for (const std::string& file : {version_5, with_checksum(flipped(golden_, 32, 8))}) {
+    EXPECT_TRUE(is_newer(file));
+    EXPECT_EQ(salvage().error().reason, "newer-data");
+  }
+}
+
 TEST_F(ArenaCheckpoint, CorruptionUnderAValidChecksumIsReportedOrDecodesToValidMutations) {
   const std::string generation = io::split_path(generation_).name;
   std::uint64_t refused = 0;

@@ -17,14 +17,15 @@ std::string state_text(io::FileSystem& files) {
 }
 
 // Compacts twice, and returns the state, which must not change.
-std::string compacted_state(io::FileSystem& files, Journal& journal) {
+std::string compacted_state(io::FileSystem& files, Journal& journal,
+                            Verdict verdict = Verdict::clean) {
   const std::string before = state_text(files);
   for (int round = 0; round < 2; ++round) {
     const auto done = journal.compact();
     EXPECT_TRUE(done.has_value()) << done.error().text();
     EXPECT_EQ(state_text(files), before);
   }
-  EXPECT_EQ(verify_store(files).report.verdict, Verdict::clean);
+  EXPECT_EQ(verify_store(files).report.verdict, verdict);
   return state_text(files);
 }
 
@@ -47,7 +48,7 @@ TEST(ArenaPreservation, UnknownKeysOfEveryEntityReachTheStateAndSurviveCompactio
   for (const int schema : {2, 6}) {
     io::SimulatedFileSystem files;
     const auto journal = store_with(files, schema_of_version(schema), mutations);
-    const std::string state = compacted_state(files, *journal);
+    const std::string state = compacted_state(files, *journal, Verdict::unknown);
     for (int key = 0; key <= 12; ++key) {
       EXPECT_TRUE(state.contains(std::format("\"k{0}\":{0}", key))) << key << '\n' << state;
     }

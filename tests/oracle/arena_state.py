@@ -4,11 +4,15 @@
 Vectors that only the engine could compose (of a Triplet) have no indices here.
 Dropping a derived child removes what Delete would remove of that id.
 """
+import base64
+import io
 import json
 
 MAGIC = b"HMS-TXN-2\0"
 MAGIC_3 = b"HMS-TXN-3\0"
-MAX_MUTATIONS = 4096
+MAGIC_4 = b"HMS-TXN-4\0"
+MAX_MUTATIONS = 4096  # besides a final bookmark
+MAX_BOOKMARK = 1024
 BODY_KEYS = {
     "Vector": ("id", "vector"), "Atom": ("id", "vector"), "Composite": ("id", "vector"),
     "StoredTriple": ("subject_id", "relation_id", "object_id", "composite_id", "deleted"),
@@ -42,8 +46,62 @@ def _no_constant(text):
     raise ValueError("%s is not JSON" % text)
 
 
+def sets_bookmark(mutations):
+    return isinstance(mutations[-1], dict) and "Bookmark" in mutations[-1]
+
+
+def _varint(number):
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + _varint(number >> 7)
+
+
+def encode_with_bookmark(mutations, bookmark):
+    """A HMS-TXN-4 payload without terms: the mutations as JSON elements, then the bookmark."""
+    records = [(0, compact(mutation).encode("utf-8")) for mutation in mutations] + [(3, bookmark)]
+    return MAGIC_4 + _varint(len(records)) + _varint(0) + b"".join(
+        bytes([tag]) + _varint(len(data)) + data for tag, data in records)
+
+
+def _json_twin(payload):
+    """A HMS-TXN-4 payload as HMS-TXN-2. Binary documents are not understood here."""
+    stream = io.BytesIO(payload[len(MAGIC_4):])
+
+    def take(size):
+        data = stream.read(min(size, len(payload)))
+        if len(data) != size:
+            raise PayloadError("bad-payload", "a truncated record")
+        return data
+
+    def number():
+        value = 0
+        for shift in range(0, 70, 7):
+            byte, = take(1)
+            value |= (byte & 127) << shift
+            if byte < 128:
+                return value
+        raise PayloadError("bad-payload", "a number of more than 10 bytes")
+
+    count, elements = number(), []
+    if number() != 0:
+        raise PayloadError("unsupported-payload", "the terms of binary documents")
+    for _ in range(count):
+        tag, = take(1)
+        if tag not in (0, 2, 3):
+            raise PayloadError("unsupported-payload", "tag %d" % tag)
+        data = take(number())
+        if tag == 2:
+            data = compact({"DeleteDocument": {"id": data.decode("utf-8")}}).encode("utf-8")
+        elif tag == 3:
+            data = compact({"Bookmark": list(data)}).encode("utf-8")
+        elements.append(data)
+    if stream.read(1):
+        raise PayloadError("bad-payload", "bytes after the last mutation")
+    return MAGIC + b"[" + b",".join(elements) + b"]"
+
+
 def decode(payload):
-    """The mutations of a HMS-TXN-2 payload."""
+    """The mutations of a HMS-TXN-2 payload, or of a HMS-TXN-4 payload without documents."""
+    if payload.startswith(MAGIC_4):
+        payload = _json_twin(payload)
     if payload[:8] != b"HMS-TXN-" or payload[9:10] != b"\0":
         raise PayloadError("unsupported-payload", "no transaction magic")
     if not payload.startswith(MAGIC):
@@ -52,14 +110,20 @@ def decode(payload):
         value = json.loads(payload[len(MAGIC):].decode("utf-8"), parse_constant=_no_constant)
     except (UnicodeDecodeError, ValueError, RecursionError) as error:
         raise PayloadError("bad-payload", str(error)) from None
-    if not isinstance(value, list) or not 1 <= len(value) <= MAX_MUTATIONS:
+    if not isinstance(value, list) or not value \
+            or len(value) > MAX_MUTATIONS + sets_bookmark(value):
         raise PayloadError("bad-payload", "not an array of 1..4096 mutations")
     for mutation in value:
         if not isinstance(mutation, dict) or len(mutation) != 1:
             raise PayloadError("bad-payload", "a mutation with other than one key")
         (name, body), = mutation.items()
+        if name == "Bookmark":
+            if not isinstance(body, list) or len(body) > MAX_BOOKMARK \
+                    or not all(type(byte) is int and 0 <= byte <= 255 for byte in body):
+                raise PayloadError("bad-payload", "a bookmark that is not 0..1024 bytes")
+            continue
         if name not in BODY_KEYS:
-            raise PayloadError("bad-payload", "unknown mutation %r" % name)
+            raise PayloadError("unsupported-payload", "unknown mutation %r" % name)
         missing = [key for key in BODY_KEYS[name] if key not in body] \
             if isinstance(body, dict) else ["body"]
         if missing:
@@ -77,11 +141,15 @@ class State:
         self.vectors, self.atoms, self.composites = {}, {}, {}
         self.documents, self.derived, self.triples = {}, {}, []
         self.relations, self.relation_types, self.rules = {}, {}, {}
+        self.bookmark = None
 
     def apply(self, mutations):
         for mutation in mutations:
             (name, body), = mutation.items()
-            getattr(self, "_" + name.lower())(body)
+            if name != "Bookmark":
+                getattr(self, "_" + name.lower())(body)
+        if sets_bookmark(mutations):
+            self.bookmark = bytes(mutations[-1]["Bookmark"])
 
     # ------------------------------------------------ helpers
 
@@ -188,3 +256,9 @@ class State:
             yield dict({"kind": "relation_type", "name": key}, **self.relation_types[key])
         for rule in self.rules.values():
             yield dict({"kind": "rule"}, **rule)
+        if self.bookmark is not None:
+            try:
+                body = self.bookmark.decode("utf-8")
+            except UnicodeDecodeError:
+                body = {"$bytes": base64.b64encode(self.bookmark).decode().rstrip("=")}
+            yield {"kind": "bookmark", "body": body}

@@ -20,7 +20,7 @@ import sys
 
 from arena_format import HEADER, MARKER, MAX_PAYLOAD, SEGMENT_SIZE, STEP, pack_frame, target_length
 from arena_sample import World
-from arena_state import MAGIC_3
+from arena_state import MAGIC_3, decode, encode_with_bookmark
 from arena_store import ARENA
 
 SCHEMA = {"version": 2, "dimensions": 4096, "text_encoder": "multiscale-words-v1",
@@ -104,6 +104,8 @@ def payloads(args, rng):
             yield rng.randbytes(12) + rng.randbytes(rng.randrange(20, 200)) + rng.randbytes(16)
         elif args.txn3 and number % 5 == 4:
             yield MAGIC_3 + rng.randbytes(rng.randrange(1, 120))
+        elif args.bookmarks and number % 3 == 2:
+            yield encode_with_bookmark(decode(world.transaction()), b"save %d" % number)
         else:
             yield world.transaction()
 
@@ -125,6 +127,8 @@ def arguments():
     parser.add_argument("--arena-only", action="store_true", help="no store.json around it")
     parser.add_argument("--txn3", action="store_true",
                         help="every fifth payload is an opaque HMS-TXN-3")
+    parser.add_argument("--bookmarks", action="store_true",
+                        help="every third payload is a HMS-TXN-4 with a bookmark")
     parser.add_argument("--encrypted", action="store_true",
                         help="payloads look like encrypted ones (they are random)")
     return parser.parse_args()

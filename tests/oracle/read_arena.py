@@ -19,7 +19,7 @@ import json
 import sys
 
 import dagcbor
-from arena_state import MAGIC, MAGIC_3, PayloadError, State, compact, decode
+from arena_state import MAGIC, MAGIC_3, MAGIC_4, PayloadError, State, compact, decode
 from arena_store import ArenaError, Store
 
 SMALL = 4096
@@ -38,6 +38,11 @@ def payload_json(payload, encrypted):
     raw = {"$bytes": dagcbor.b64(payload)}
     if payload.startswith(MAGIC_3):
         return dict({"txn": 3}, **raw)
+    if payload.startswith(MAGIC_4):
+        try:
+            return dict({"txn": 4}, **raw, mutations=decode(payload))
+        except PayloadError:
+            return dict({"txn": 4}, **raw)
     if payload.startswith(MAGIC):
         try:
             mutations = decode(payload)

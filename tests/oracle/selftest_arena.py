@@ -162,6 +162,11 @@ def _tools(suite):
     _make(path, "--txn3")
     suite.check("make_arena with opaque payloads", Reading(path).code == 0
                 and fold(Reading(path))[1])
+    path = os.path.join(out, "bookmarks")
+    _make(path, "--bookmarks")
+    suite.equal("make_arena with bookmarks", fold(Reading(path))[0].bookmark, b"save 29")
+    suite.equal("arena bookmark alone", decode(b"HMS-TXN-4\0\1\0\3\6save 5"),
+                [{"Bookmark": list(b"save 5")}])
     for name, content in (("newline", "gen-1-2\n"), ("dots", "gen-../x"), ("old", "old-1-2"),
                           ("empty", ""), ("absent", "gen-1-3")):
         arena = suite.folder("arena/pointer-" + name)

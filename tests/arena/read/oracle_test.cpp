@@ -75,6 +75,17 @@ TEST_P(ArenaOracle, ReadsTransactionsBeforeAndAfterCompactions) {
   }
 }
 
+TEST_P(ArenaOracle, WritesAndReadsBookmarks) {
+  const auto made = varve::test::run_command(
+      {"python3", VARVE_TEST_SOURCE_DIR "/tests/oracle/make_arena.py", "--out", path("store"),
+       "--format", std::to_string(GetParam()), "--bookmarks"});
+  ASSERT_EQ(made.exit_code, 0) << made.err;
+  expect_agreement("store");
+  ASSERT_TRUE(format().compact(files_, path("store"), {}));
+  expect_agreement("store");
+  EXPECT_TRUE(lines("store", Face::state).ends_with("\"body\":\"save 29\"}\n"));
+}
+
 // A real rollover. With VARVE_ARENA_LARGE set also where a segment has 1 GiB.
 TEST_P(ArenaOracle, ReadsSeveralSegments) {
   const bool large = GetParam() != 3;

@@ -21,13 +21,13 @@ class Slot:
         if framed is None:
             self.problem = "check" if len(page) == PAGE else "short"
             return
-        kind, self.epoch, self.content = framed
+        self.kind, self.epoch, self.content = framed
         self.header = Header(*BLOCK.unpack_from(page))
         if not self.magic:
             self.problem = "magic"
         elif self.header.log2_page_size != 12:
             self.problem = "page-size"
-        elif kind != TABLE:
+        elif self.kind != TABLE:
             self.problem = "kind"
         elif self.epoch % 2 != number:
             self.problem = "parity"
@@ -63,6 +63,10 @@ class Kladde:
             raise KladdeError("not-a-kladde-file", "%d bytes" % len(self.data))
         slots = [Slot(self.data, n) for n in (0, 1)]
         valid = [s for s in slots if s.valid]
+        for s in slots:
+            if (s.problem == "kind" and s.kind > DATA and all(v.epoch < s.epoch for v in valid)
+                    and (s.header.format_version or s.header.min_reader_version)):
+                raise KladdeError("unsupported-version", "header of kind %d" % s.kind, s.number)
         if not valid:
             if any(s.problem == "page-size" for s in slots):
                 raise KladdeError("unsupported-page-size", "log2 is not 12")
@@ -101,6 +105,8 @@ class Kladde:
         framed = unpack_page(self.page(number))
         if framed is None:
             raise KladdeError("page-check", "checksum", number)
+        if framed[0] > DATA and self.header.format_version > 0:
+            raise KladdeError("newer-data", "kind %d" % framed[0], number)
         if framed[0] != wanted:
             raise KladdeError("wrong-page-kind", "kind %d" % framed[0], number)
         if framed[1] > self.epoch:
@@ -237,7 +243,7 @@ class Journal:
         if struct.unpack("<I", stored)[0] != value:
             raise _Stop("transaction check failed")
         try:
-            records = decode_records(data)
+            records = decode_records(data, self.store.header.format_version)
         except KladdeError as error:
             raise KladdeError(error.code, error.text, self.place(body)[0]) from None
         self.transactions.append(Transaction(records, start, [

@@ -126,11 +126,13 @@ def _check_bounds(op, r):
             raise KladdeError("malformed-transaction", "%s: %s over 2^32-1" % (op, terms))
 
 
-def decode_records(data):
+def decode_records(data, format_version=0):
     """[(offset in data, op, fields)]; payload under `bytes`."""
     out, at = [], 0
     while at < len(data):
         start, tag = at, data[at]
+        if tag > 6 and format_version > 0:
+            raise KladdeError("newer-data", "record tag %d" % tag)
         if not 1 <= tag <= 6:
             raise KladdeError("malformed-transaction", "reserved tag %d" % tag)
         op, r = OPS[tag], {}

@@ -19,7 +19,7 @@ from kladde_format import KladdeError
 from kladde_reader import Kladde
 from kladde_state import TooBig
 
-UNSUPPORTED = ("unsupported-version", "unsupported-page-size")
+UNSUPPORTED = ("unsupported-version", "unsupported-page-size", "newer-data")
 
 
 def allocations(state):

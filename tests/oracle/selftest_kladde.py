@@ -148,6 +148,13 @@ def _journal(suite):
     other = pack_slot(7, b"\0", 2)
     suite.equal("kladde segment of another epoch", len(Kladde(
         bytes(PAGE) + other + writer.page()).journal.transactions), 0)
+    for tag, version, code in ((7, 0, "malformed-transaction"), (0, 1, "malformed-transaction"),
+                               (7, 1, "newer-data")):
+        try:
+            got = decode_records(bytes([tag, 1]), version)
+        except KladdeError as error:
+            got = error.code
+        suite.equal("kladde tag %d under format_version %d" % (tag, version), got, code)
 
 
 class _Pages:

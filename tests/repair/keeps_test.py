@@ -349,7 +349,13 @@ class SpanFile(QueueTest):
         self.assertNotIn("warning", self.varve("verify", "stock"))
         self.assertIn("is healthy. Nothing", self.varve("repair", "stock", "--backups", "b"))
         self.edit(epoch=4, page=1)  # only a second header can have led to this journal
-        self.assertIn("an older state", " ".join(self.varve("verify", "stock").split()))
+        self.assertIn("an older state", " ".join(self.varve("verify", "stock", code=2).split()))
+
+    def test_a_wrong_byte_in_the_blank_slot_hides_nothing(self):
+        overwrite("stock", PAGE + 33, b"\xa5")
+        self.varve("repair", "stock")
+        self.assertNotIn("warning", self.varve("verify", "stock"))
+        self.assertEqual(self.rice(), 300)
 
     def test_wrong_bytes_are_filled_at_once_and_a_newer_edit_stays(self):
         self.edit()
@@ -359,7 +365,8 @@ class SpanFile(QueueTest):
                 for offset in offsets:
                     overwrite("stock", offset, b"\xa5")
                 self.varve("verify", "stock", code=2)
-                self.varve("repair", "stock", "--yes", "--discard-newer", code=2)
+                if offsets != [20]:  # a header's checksum corrects a whole byte
+                    self.varve("repair", "stock", "--yes", "--discard-newer", code=2)
                 self.assertEqual(varve.repair("stock", "b")["outcome"], "repaired")
                 self.assertEqual(Path("stock").read_bytes(), intact)
 

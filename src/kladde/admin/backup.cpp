@@ -363,7 +363,6 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
   return model::retry_while_changing([&]() -> Result<WriteReport> {
     if (!file) {
       VARVE_ASSIGN(file, open_to_back_up(files, path, request, copy));
-      VARVE_TRY(refuse_span_revision(*file, options.dialect));
     }
     VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
     model::CopyRequest attempt = copy;

@@ -10,6 +10,7 @@
 #include "kladde/admin/explain_journal.hpp"
 #include "kladde/codec/fields.hpp"
 #include "kladde/commands/view.hpp"
+#include "kladde/read/newer.hpp"
 #include "kladde/read/owners.hpp"
 #include "kladde/state/span_world.hpp"
 
@@ -75,7 +76,7 @@ class Explainer {
   }
   // Explains the pages as those of this world instead.
   void set_spans(const SpanWorld& spans) { spans_ = &spans; }
-  bool refused() const { return refused_; }  // a page that the current state needs
+  Verdict verdict() const { return verdict_; }  // of the pages that the current state needs
 
  private:
   // One row for a long hole of pages that nobody owns. Gives how many they are; 0 if none is here.
@@ -155,7 +156,7 @@ class Explainer {
 
   void slot(unsigned index, ExplainRow row) {
     const Slot slot = decode_slot(index, bytes_);
-    const bool governs = spans_ != nullptr ? spans_->header && spans_->slot == index
+    const bool governs = spans_ != nullptr ? spans_->journal_epoch != 0 && spans_->slot == index
                                            : world_ != nullptr && world_->slot == index;
     row.meaning = governs ? "the governing header" : "the other header slot, not examined";
     row.check = slot.valid() ? Check::holds : Check::fails;
@@ -193,7 +194,9 @@ class Explainer {
                                   spans_ != nullptr ? spans_->journal_epoch : world_->header.epoch);
     row.check = view ? Check::holds : Check::fails;
     if (!view) {
-      refused_ = true;
+      const Header& header = spans_ != nullptr ? spans_->header() : world_->header;
+      verdict_ = worse(verdict_,
+                       is_newer_page(header, view.error()) ? Verdict::unknown : Verdict::damaged);
       row.meaning += std::string(", refused: ") + view.error().word;
     }
     rows_.add(std::move(row));
@@ -327,7 +330,7 @@ class Explainer {
   model::ExplainRows& rows_;
   base::ByteSpan bytes_;  // of the page at hand
   std::uint64_t base_ = 0;
-  bool refused_ = false;
+  Verdict verdict_ = Verdict::clean;
 };
 
 }  // namespace
@@ -410,7 +413,7 @@ Result<ScanSummary> View::explain_once(const ExplainRequest& request, ExplainSin
   VARVE_TRY(explainer.run(identity.size_bytes, request.offset, owners ? &*owners : nullptr));
   ScanSummary summary;
   summary.rows = rows.count();
-  summary.verdict = explainer.refused() ? Verdict::damaged : worse(verdict, findings.verdict());
+  summary.verdict = worse(explainer.verdict(), worse(verdict, findings.verdict()));
   return summary;
 }
 

@@ -26,6 +26,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/fill/fill.hpp"
 #include "engine/fill/fill_rules.hpp"
 #include "kladde/admin/fill_unproven.hpp"
 #include "kladde/codec/codec.hpp"
@@ -322,7 +323,18 @@ Result<bool> has_checksum_of(model::FileWindow& store, model::FileWindow& copy,
        page.check_offset, k_page_crc_bytes});
 }
 
-// Offers all damaged pages at once, since a span file shows only its first fault. False if the copy
+// The page with the external bytes for want of which the store's journal ends, if it does.
+Result<std::optional<std::uint64_t>> missing_external_page(const model::FillWork& work) {
+  VARVE_ASSIGN(const auto file, work.files.open_file(work.store, io::OpenMode::read));
+  SpanWorld world;
+  if (const auto loaded = load_span_world(*file, load_request_of(work), {}, world);
+      !loaded && model::stops_the_fill(loaded.error())) {
+    return std::unexpected(loaded.error());
+  }
+  return world.missing_page;
+}
+
+// Offers all damaged pages at once, also those that a damaged table page hides. False if the copy
 // is no intact span file, or does not have the store's governing header.
 Result<bool> offer_span_pages(model::FillWork& work, model::FileWindow& store,
                               model::FileWindow& copy) {
@@ -341,11 +353,13 @@ Result<bool> offer_span_pages(model::FillWork& work, model::FileWindow& store,
   if (!header || header != saved_header || (other && other->epoch > header->epoch)) {
     return false;
   }
+  VARVE_ASSIGN(const auto missing, missing_external_page(work));
   std::vector<model::Offer> offers;
   for (const auto& [number, role] : saved.pages) {
     VARVE_ASSIGN(const auto good, intact_page(copy, number));
-    // A later page belongs to the copy's journal, which need not be the store's.
-    if (role == PageRole::journal || !good || good->epoch > header->epoch ||
+    // A later page belongs to the copy's journal, which need not be the store's. If the store's
+    // asks for it, the checksum in its record decides.
+    if (role == PageRole::journal || !good || (good->epoch > header->epoch && number != missing) ||
         number >= store.file.size / k_page_bytes) {
       continue;
     }
@@ -355,11 +369,12 @@ Result<bool> offer_span_pages(model::FillWork& work, model::FileWindow& store,
     }
     if (!own) {
       VARVE_ASSIGN(const bool identified, has_checksum_of(store, copy, number, *good));
+      const bool is_proven = identified || number == missing;
       offers.push_back({"",
                         work.copy,
                         {number * k_page_bytes, k_page_bytes, copy.file.read},
-                        0,
-                        identified ? model::Proof::proven : model::Proof::no_witness});
+                        is_proven ? 0U : 1U,
+                        is_proven ? model::Proof::proven : model::Proof::no_witness});
     }
   }
   work.offers.insert(work.offers.end(), offers.begin(), offers.end());
@@ -436,10 +451,27 @@ Result<void> prove_pages(model::FillWork& work) {
   return {};
 }
 
+// A doubtful page is worth nothing if the salvage of a span file corrects every fault without it.
+Result<void> withdraw_needless_guesses(model::FillWork& work) {
+  const model::FillSurvey& survey = work.survey;
+  if (survey.faults.empty() || !survey.report || model::announces_harm(*survey.report)) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto file, work.files.open_file(work.store, io::OpenMode::read));
+  VARVE_ASSIGN(const bool has_spans, is_typed_span_file(*file, work.request.max_memory_bytes));
+  if (has_spans) {
+    std::erase_if(work.offers, [](const model::Offer& offer) { return !offer.is_proven(); });
+  }
+  return {};
+}
+
 // A document's records are those of its journals, and it needs fewer the less is damaged. So they
 // are not counted.
 struct DocumentFillRules final : model::FillRules {
-  Result<void> make_offers(model::FillWork& work) const override { return prove_pages(work); }
+  Result<void> make_offers(model::FillWork& work) const override {
+    VARVE_TRY(prove_pages(work));
+    return withdraw_needless_guesses(work);
+  }
 };
 
 }  // namespace

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include <algorithm>
 #include <array>
+#include <set>
 #include <utility>
 
 #include "engine/fill/fill.hpp"
@@ -19,6 +20,7 @@
 #include "kladde/format.hpp"
 #include "kladde/read/contents.hpp"
 #include "kladde/read/lost_header.hpp"
+#include "kladde/read/newer.hpp"
 #include "kladde/read/reach.hpp"
 #include "kladde/write/store_core.hpp"
 
@@ -65,10 +67,11 @@ class Salvage {
  private:
   Result<void> create_store(std::uint64_t epoch) {
     VARVE_TRY(Store::create(files_, output_->store_path()));
-    if (epoch == 0) {
+    if (epoch == 0 && world_.header.format_version == k_format_version) {
       return {};
     }
     Header header;
+    header.format_version = world_.header.format_version;
     header.epoch = epoch;
     std::array<std::byte, k_page_bytes> slot{};
     encode_slot(slot, header, std::array{std::byte{0}});
@@ -379,31 +382,7 @@ class Salvage {
   // What becomes of every page.
   Result<void> take_pages() {
     VARVE_ASSIGN(const auto ranges, salvaged_ranges(source_, journal_));
-    for (const SalvagedRange& said : ranges) {
-      SalvageRange range = model::make_range({}, said.offset, said.length, said.fate.unit,
-                                             said.fate.fate, std::string(said.fate.reason));
-      range.records = said.records;
-      VARVE_TRY(save(std::move(range)));
-    }
-    const std::uint64_t whole = world_.page_count * k_page_bytes;
-    if (world_.file_bytes > whole) {
-      VARVE_TRY(save(model::make_range({}, whole, world_.file_bytes - whole, "partial page",
-                                       Fate::rebuilt, word::partial_page)));
-    }
-    return {};
-  }
-
-  Result<void> save(SalvageRange range) {
-    if (range.reason.empty()) {
-      report_.add(std::move(range));
-      return {};
-    }
-    std::string name = "page-" + std::to_string(range.offset / k_page_bytes);
-    if (const std::uint64_t in_page = range.offset % k_page_bytes; in_page != 0) {
-      name.append("-byte-").append(std::to_string(in_page));
-    }
-    return model::save_range(output_, report_, model::reader_of(*source_.stored), name,
-                             std::move(range));
+    return report_ranges(ranges, *source_.stored, world_.file_bytes, output_, report_);
   }
 
   // The bytes get a new checksum, so they come from a page that was verified after it was read.
@@ -473,6 +452,38 @@ Result<std::uint64_t> first_epoch_of_copy(io::FileSystem& files, const SalvageSo
   return model::announces_harm(report) ? 0 : first;
 }
 
+// Also if only the correction of a header shows it.
+Result<bool> needs_newer_reader(const io::File& file) {
+  VARVE_ASSIGN(Slots slots, read_slots(file));
+  mend_slots(slots);
+  return slots.governing &&
+         slots.slot[*slots.governing].header.min_reader_version > k_reader_version;
+}
+
+// A verification sees neither what a correction reveals, nor what a lost header has led to.
+Result<void> refuse_hidden_newer_data(const SalvageSource& source) {
+  if (std::ranges::none_of(source.taken.world.slots.slot, [](const Slot& slot) {
+        return slot.valid() && has_newer_version(slot.header);
+      })) {
+    return {};
+  }
+  bool has_newer = false;
+  model::FindingTap newer(
+      nullptr, [&has_newer](const Finding& finding) { has_newer = has_newer || finding.is_newer; });
+  const Policy policy = Policy::report(newer);
+  for (const Generation generation : std::set{Generation::newer, source.load.generation}) {
+    LoadRequest load = source.load;
+    load.generation = generation;
+    VARVE_ASSIGN(const auto world, load_world(*source.file, load, policy));
+    if (world) {
+      VARVE_ASSIGN(const Journal journal, read_journal(*source.file, *world, load, policy, {}));
+      VARVE_ASSIGN(const bool hides, may_hide_newer_state(*source.file, *world, journal));
+      has_newer = has_newer || hides;
+    }
+  }
+  return has_newer ? refuse_newer_data(source.file->path()) : Result<void>();
+}
+
 }  // namespace
 
 Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& path,
@@ -490,17 +501,24 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   verify.threads = request.threads;
   model::ReadingJudge given(&findings);
   std::string limit;
-  model::FindingTap limits = watch_limits(given, limit);
+  bool has_newer = false;
+  model::FindingTap newer(
+      &given, [&has_newer](const Finding& finding) { has_newer = has_newer || finding.is_newer; });
+  model::FindingTap limits = watch_limits(newer, limit);
   VARVE_ASSIGN(const VerifyReport verified, view->verify(verify, limits));
   if (!limit.empty()) {
     return fail(ErrorCode::limit, word::limit, limit, path);
+  }
+  VARVE_ASSIGN(const bool needs_newer, needs_newer_reader(view->file()));
+  if (has_newer || needs_newer) {
+    return refuse_newer_data(path);
   }
   if (verified.verdict == Verdict::unknown) {
     return fail(ErrorCode::unsupported, "unsupported",
                 "this build does not understand the file, so none of it can be verified", path);
   }
   if (has_spans) {
-    return salvage_span_file(files, path, request, verified.verdict, findings);
+    return salvage_span_file(files, path, view->file(), request, verified.verdict, findings);
   }
   // A copy in the wrong dialect would be clean and have other records, so the caller must ask for
   // it.
@@ -512,11 +530,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
     }
   }
   VARVE_ASSIGN(const SalvageSource source, open_salvage_source(files, path, request, *view));
-  if (const auto version = source.taken.world.header.format_version; version != k_format_version) {
-    findings.add(aside(Severity::warning, word::version_not_kept, 0,
-                       "the file has format_version " + std::to_string(version) +
-                           "; the salvaged file gets " + std::to_string(k_format_version)));
-  }
+  VARVE_TRY(refuse_hidden_newer_data(source));
   return model::salvage_with(
       files, request, model::LostAndFound::beside, {}, findings,
       [&](model::SalvageOutput* output, FindingSink& sink) -> Result<SalvageReport> {

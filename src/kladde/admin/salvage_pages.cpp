@@ -10,14 +10,8 @@ namespace varve::kladde {
 
 namespace {
 
-// Why bytes are set aside that only a world has which was not taken.
-constexpr const char* k_of_newer_world = "of-newer-world";
-constexpr const char* k_of_older_world = "of-older-world";
-constexpr const char* k_mended = "one-hurt-byte-mended";
-
-// What follows the last whole transaction. Unproven: stale, or a journal that was hurt there; the
-// format cannot tell.
-constexpr PageFate k_torn{"journal page", word::torn_tail, Fate::lost};
+// What follows the last whole transaction: stale, or a journal that was hurt there; the format
+// cannot tell.
 constexpr PageFate k_unproven{"journal page", word::unproven_tail, Fate::rebuilt};
 
 class Pages {
@@ -40,7 +34,7 @@ class Pages {
     for (const auto& [offset, value] : source_.corrected) {
       const auto page = static_cast<PageNumber>(offset / k_page_bytes);
       if (world_.uses(page)) {
-        put({page, page + 1}, {"page", "one-bit-corrected", Fate::rebuilt});
+        put({page, page + 1}, k_corrected_page);
       }
     }
     put(world_.bad_pages, {"data page", word::page_check, Fate::lost});
@@ -70,7 +64,7 @@ class Pages {
   void put_slots() {
     for (unsigned slot = 0; slot < k_slot_count; ++slot) {
       if (source_.mended[slot]) {
-        put({slot, slot + 1}, {"header", k_mended, Fate::rebuilt});
+        put({slot, slot + 1}, k_corrected_header);
         continue;
       }
       const auto& bytes = world_.slots.bytes[slot];
@@ -206,6 +200,35 @@ class Pages {
 Result<std::vector<SalvagedRange>> salvaged_ranges(const SalvageSource& source,
                                                    const SalvagedJournal& journal) {
   return Pages(source, journal).run();
+}
+
+Result<void> report_ranges(std::span<const SalvagedRange> ranges, const io::File& stored,
+                           std::uint64_t file_bytes, model::SalvageOutput* output,
+                           SalvageReport& report) {
+  const auto save = [&](SalvageRange range) -> Result<void> {
+    if (range.reason.empty()) {
+      report.add(std::move(range));
+      return {};
+    }
+    std::string name = "page-" + std::to_string(range.offset / k_page_bytes);
+    if (const std::uint64_t in_page = range.offset % k_page_bytes; in_page != 0) {
+      name.append("-byte-").append(std::to_string(in_page));
+    }
+    return model::save_range(output, report, model::reader_of(stored), name, std::move(range));
+  };
+  std::uint64_t end = 0;
+  for (const SalvagedRange& said : ranges) {
+    SalvageRange range = model::make_range({}, said.offset, said.length, said.fate.unit,
+                                           said.fate.fate, std::string(said.fate.reason));
+    range.records = said.records;
+    VARVE_TRY(save(std::move(range)));
+    end = said.offset + said.length;
+  }
+  if (file_bytes > end) {
+    VARVE_TRY(save(model::make_range({}, end, file_bytes - end, "partial page", Fate::rebuilt,
+                                     word::partial_page)));
+  }
+  return {};
 }
 
 }  // namespace varve::kladde

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "io/forwarding.hpp"
+#include "kladde/admin/corrected_file.hpp"
 #include "kladde/codec/record_count.hpp"
 #include "kladde/codec/roots.hpp"
 #include "kladde/read/contents.hpp"
@@ -126,32 +126,6 @@ Result<bool> has_cut_off_journal(const SalvageSource& source, const LookedAtWorl
   return journal.stop == StopReason::pointer_past_end || journal.stop == StopReason::next_past_end;
 }
 
-class CorrectedFile final : public io::ForwardingFile {
- public:
-  using ForwardingFile::ForwardingFile;
-  Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset) const override {
-    VARVE_ASSIGN(const std::size_t got, inner().read_at(buffer, offset));
-    const std::uint64_t from = std::max<std::uint64_t>(offset, k_first_free_page * k_page_bytes);
-    if (saved && from < offset + got) {
-      VARVE_TRY(saved->read_at(buffer.first(got).subspan(from - offset), from));
-    }
-    for (auto at = bytes.lower_bound(offset); at != bytes.end() && at->first < offset + got; ++at) {
-      buffer[at->first - offset] = at->second;
-    }
-    return got;
-  }
-  Result<void> correct(std::uint64_t page) {
-    std::array<std::byte, k_page_bytes> stored{};
-    VARVE_TRY(read_at(stored, page * k_page_bytes));
-    if (const auto bit = find_flipped_bit(stored)) {
-      bytes.emplace(page * k_page_bytes + bit->offset, bit->value);
-    }
-    return {};
-  }
-  std::map<std::uint64_t, std::byte> bytes;
-  std::unique_ptr<io::File> saved;  // if set, it supplies the pages after the headers
-};
-
 // Corrects the pages of a typed file that have one flipped bit. Each round can reveal the pages
 // below a table page. A writer that has met the lost header may have reused its pages, but has
 // saved them first.
@@ -172,12 +146,7 @@ Result<void> correct_bits(io::FileSystem& files, const std::string& path, const 
   if (!is_typed && !saved) {
     return {};
   }
-  VARVE_ASSIGN(auto opened, files.open_file(path, io::OpenMode::read));
-  VARVE_ASSIGN(const bool same, source.file->is_at_path());
-  if (!same) {
-    return changed_while_read(*source.file, 0);
-  }
-  auto file = std::make_unique<CorrectedFile>(std::move(opened));
+  VARVE_ASSIGN(auto file, CorrectedFile::reopen(files, path, *source.file));
   file->saved = std::move(saved);
   for (unsigned round = 0; is_typed && round < k_max_rounds; ++round) {
     VARVE_ASSIGN(const auto seen, look_at_world(*file, load));

@@ -115,7 +115,6 @@ inline constexpr const char* shared = "shared-allocation";
 inline constexpr const char* dangling_root = "dangling-root";
 inline constexpr const char* damaged_value = "damaged-value";
 inline constexpr const char* needs_backup = "needs-backup";
-inline constexpr const char* version_not_kept = "version-not-kept";
 inline constexpr const char* corrupt_transaction = "corrupt-transaction";
 inline constexpr const char* revision = "unsupported-revision";
 inline constexpr const char* ambiguous_dialect = "ambiguous-dialect";

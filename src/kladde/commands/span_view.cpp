@@ -13,20 +13,6 @@ namespace varve::kladde {
 
 namespace {
 
-void note_span_oddities(const SpanWorld& world, FindingSink& findings) {
-  if (world.other_slot_corrupt) {
-    findings.add(aside(Severity::warning, word::other_slot, (1 - world.slot) * k_page_bytes,
-                       "the other header slot is invalid; if it was the newer one, an older state "
-                       "may be shown"));
-  }
-  if (world.torn_at) {
-    Finding finding = aside(Severity::error, word::torn_tail, *world.torn_at,
-                            "the journal ends in an unfinished transaction, which is ignored");
-    finding.verdict = Verdict::torn;
-    findings.add(std::move(finding));
-  }
-}
-
 struct SpanRow {
   RowPlace place;
   SpanEdit edit;
@@ -71,19 +57,21 @@ Result<bool> View::reads_spans() const {
 Result<Verdict> View::check_spans(const SpanObserver& observer, SpanWorld& world,
                                   FindingSink& findings) const {
   model::VerdictSink judged(&findings);
-  const auto checked = [&]() -> Result<Json> {
-    VARVE_TRY(load_span_world(*file_, load_request(true), observer, world));
-    return read_span_value(world.schema, base::as_bytes(world.value), std::nullopt, UINT64_MAX);
-  }();
-  if (!checked) {
-    if (checked.error().code == ErrorCode::io || checked.error().code == ErrorCode::locked) {
-      return std::unexpected(checked.error());
-    }
-    Finding finding = to_finding(checked.error());
-    finding.file.clear();
-    judged.add(std::move(finding));
+  const auto loaded = load_span_world(*file_, load_request(true), observer, world);
+  if (!loaded &&
+      (loaded.error().code == ErrorCode::io || loaded.error().code == ErrorCode::locked)) {
+    return std::unexpected(loaded.error());
   }
-  note_span_oddities(world, judged);
+  if (loaded) {
+    const auto checked =
+        read_span_value(world.schema, base::as_bytes(world.value), std::nullopt, UINT64_MAX);
+    if (!checked) {
+      judged.add(to_finding(checked.error()));
+    }
+  }
+  for (const Finding& finding : world.findings) {
+    judged.add(finding);
+  }
   return judged.verdict();
 }
 
@@ -91,8 +79,11 @@ Result<void> View::describe_spans(StoreInfo& info) const {
   SpanWorld world;
   FindingList findings;
   VARVE_ASSIGN(const Verdict verdict, check_spans({}, world, findings));
+  const auto worst = std::ranges::find_if(findings.findings(), [verdict](const Finding& finding) {
+    return finding.severity == Severity::error && finding.verdict == verdict;
+  });
   if (verdict == Verdict::unknown) {
-    Error error = to_error(findings.findings().front());
+    Error error = to_error(worst != findings.findings().end() ? *worst : Finding());
     error.path = path_;
     return std::unexpected(std::move(error));
   }
@@ -104,8 +95,8 @@ Result<void> View::describe_spans(StoreInfo& info) const {
       .set("governing_slot", world.slot)
       .set("journal_epoch", world.journal_epoch)
       .set("journal_transactions", world.transactions);
-  if (verdict == Verdict::damaged) {
-    info.detail.set("refused", findings.findings().front().code);
+  if (verdict == Verdict::damaged && worst != findings.findings().end()) {
+    info.detail.set("refused", worst->code);
   } else {
     info.detail.set("value_bytes", std::uint64_t{world.value.size()});
   }
@@ -118,14 +109,14 @@ Result<VerifyReport> View::verify_spans(FindingSink& findings) const {
   report.path = path_;
   report.format = "kladde";
   VARVE_ASSIGN(report.verdict, check_spans({}, world, findings));
-  report.version = world.header.value_or(Header()).format_version;
+  report.version = world.header().format_version;
   report.counts.files = 1;
   report.counts.segments = 1;
   report.counts.units = 1 + world.pages.size();
   report.counts.bytes = report.counts.units * k_page_bytes;
   report.counts.records = world.records;
   report.intact_records = world.records;
-  report.unknown_records = world.torn_at ? 1 : 0;
+  report.unknown_records = world.torn_at || world.other_slot == OtherSlot::may_hide_state ? 1 : 0;
   return report;
 }
 
@@ -185,7 +176,9 @@ Result<GetResult> View::get_spans(const std::string& key, const RenderOptions& o
   }
   SpanWorld world;
   VARVE_TRY(load_span_world(*file_, load_request(true), {}, world));
-  note_span_oddities(world, findings);
+  for (const Finding& finding : world.findings) {
+    findings.add(finding);
+  }
   VARVE_ASSIGN(Json resolved, read_span_value(world.schema, base::as_bytes(world.value), key,
                                               options_.max_memory_bytes));
   GetResult out;

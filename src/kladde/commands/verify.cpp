@@ -12,6 +12,7 @@
 #include "kladde/commands/view.hpp"
 #include "kladde/read/data_pages.hpp"
 #include "kladde/read/lost_header.hpp"
+#include "kladde/read/newer.hpp"
 #include "kladde/read/reach.hpp"
 
 namespace varve::kladde {
@@ -135,6 +136,22 @@ void report_tail(const Journal& journal, FindingSink& findings) {
   }
 }
 
+// The walk ends at a corrupt transaction, but a repair must know of newer data after it.
+Result<void> report_newer_after_damage(const io::File& file, const World& world, LoadRequest load,
+                                       const Journal& journal, FindingSink& findings) {
+  if (!journal.corrupt || !has_newer_version(world.header)) {
+    return {};
+  }
+  load.mend_slots = true;
+  model::FindingTap newer(nullptr, [&](const Finding& finding) {
+    if (finding.is_newer && finding.index >= journal.transactions) {
+      findings.add(finding);
+    }
+  });
+  VARVE_TRY(read_journal(file, world, load, Policy::report(newer), {}));
+  return {};
+}
+
 // Both header slots, as they stand: while they do, no page of the world may be written to.
 Result<std::string> slots_digest(const io::File& file) {
   std::array<std::byte, k_slot_count * k_page_bytes> bytes;
@@ -226,6 +243,7 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   load.sum_journal_pages = !request.quick && world->header.schema_table != 0;
   VARVE_ASSIGN(const Journal journal, replay_journal(*file_, *world, load, policy, state));
   report_tail(journal, findings);
+  VARVE_TRY(report_newer_after_damage(*file_, *world, load, journal, findings));
   VARVE_ASSIGN(const bool told, note_hidden_state(*file_, *world, journal, findings));
   if (!told) {
     VARVE_TRY(note_slots(*file_, *world, findings));
@@ -242,7 +260,9 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   }
   if (!request.quick) {
     VARVE_TRY(note_unreached(*file_, *world, journal, findings));
-    if (findings.verdict() != Verdict::damaged) {
+    // Newer data leaves the value incomplete, as damage does.
+    if (findings.verdict() != Verdict::damaged && table_whole && journal.newer == 0 &&
+        world->bad_pages.empty()) {
       CheckedPages pages(*file_, *world, journal.sums);
       VARVE_TRY(check_reach(pages, *world, state, options_.max_memory_bytes, findings));
     }
@@ -253,7 +273,7 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   report.counts.records = journal.records;
   report.counts.bytes = world->bytes_checked + journal.stream_bytes;
   report.intact_records = journal.records;
-  report.lost_records = journal.malformed + (journal.corrupt ? 1 : 0);
+  report.lost_records = journal.malformed - journal.newer + (journal.corrupt ? 1 : 0);
   report.unknown_records = journal.went_on || told ? 1 : 0;
   report.verdict = findings.verdict();
   const std::uint64_t data_bytes = world->data_uses.size() * k_page_bytes;

@@ -60,6 +60,7 @@ LoadRequest View::load_request(bool check_data, unsigned threads) const {
   request.dialect = dialect_;
   request.generation = generation_;
   request.check_data = check_data;
+  request.ignores_reader_version = ignores_reader_version_;
   request.max_memory_bytes = options_.max_memory_bytes;
   request.threads = threads != 0 ? threads : options_.threads;
   return request;
@@ -92,14 +93,50 @@ Result<std::optional<World>> View::load(const LoadRequest& request, const Policy
   return std::unexpected(std::move(error));
 }
 
+Result<VerifyReport> View::verify_any_revision(const VerifyRequest& request,
+                                               FindingSink& findings) {
+  VARVE_ASSIGN(const bool spans, reads_spans());
+  // A span file without a known schema has no value to read, but it has checksums.
+  const auto readable = spans ? Result<void>() : refuse_span_revision(*file_, dialect_);
+  if (!readable && readable.error().reason != word::revision) {
+    return std::unexpected(readable.error());
+  }
+  return spans || !readable ? verify_spans(findings) : verify_once(request, findings);
+}
+
+// A failed check shows no damage here, because that version may compute its checksums otherwise.
+Result<bool> View::is_intact_for_newer_reader(const VerifyRequest& request) {
+  VARVE_ASSIGN(const Slots slots, read_slots(*file_));
+  if (!slots.governing ||
+      slots.slot[*slots.governing].header.min_reader_version <= k_reader_version) {
+    return false;
+  }
+  bool is_intact = true;
+  model::FindingTap faults(nullptr, [&is_intact](const Finding& finding) {
+    is_intact = is_intact && (finding.severity != Severity::error || finding.is_newer ||
+                              finding.verdict == Verdict::torn);
+  });
+  VerifyRequest trial;
+  trial.threads = request.threads;
+  trial.quick = request.quick;
+  ignores_reader_version_ = true;
+  const auto verified = verify_any_revision(trial, faults);
+  ignores_reader_version_ = false;
+  VARVE_TRY(verified);
+  return is_intact;
+}
+
 Result<StoreInfo> View::info() {
   FindingList none;
   return read_settled(*file_, none, [&](Epoch, FindingSink&) { return info_once(); });
 }
 Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& findings) {
-  VARVE_ASSIGN(const bool spans, reads_spans());
-  return read_settled(*file_, findings, [&](Epoch, FindingSink& held) {
-    return spans ? verify_spans(held) : verify_once(request, held);
+  return read_settled(*file_, findings, [&](Epoch, FindingSink& held) -> Result<VerifyReport> {
+    VARVE_ASSIGN(const bool is_intact, is_intact_for_newer_reader(request));
+    model::FindingTap marked(&held, [is_intact](Finding& finding) {
+      finding.is_newer = finding.is_newer || (is_intact && finding.code == word::version);
+    });
+    return verify_any_revision(request, marked);
   });
 }
 Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, FindingSink& findings) {

@@ -79,6 +79,9 @@ class View final : public StoreView {
   Result<StoreInfo> info_once();
   Result<void> describe_document(const World& world, StoreInfo& info) const;
   Result<VerifyReport> verify_once(const VerifyRequest& request, FindingSink& findings);
+  Result<VerifyReport> verify_any_revision(const VerifyRequest& request, FindingSink& findings);
+  // Whether the file requires a newer reader, but passes every check that this one has.
+  Result<bool> is_intact_for_newer_reader(const VerifyRequest& request);
   Result<Json> plan_once(const ScanRequest& request);
   Result<GetResult> get_once(const std::string& key, const RenderOptions& options,
                              FindingSink& findings);
@@ -111,6 +114,7 @@ class View final : public StoreView {
   OpenOptions options_;
   Dialect dialect_;
   Generation generation_;
+  bool ignores_reader_version_ = false;
   bool keeps_world_ = false;
   std::optional<World> kept_world_;
 };

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/pipeline.hpp"
+#include "kladde/read/newer.hpp"
 
 namespace varve::kladde {
 
@@ -161,7 +162,7 @@ Result<void> check_data_pages(const io::File& file, const LoadRequest& request,
       if (!bad.loose) {
         world.bad_pages.insert(bad.use.page);
       }
-      outcome = policy.complain(finding_of(owners, bad));
+      outcome = policy.complain(classify_page(finding_of(owners, bad), world.header, bad.fault));
       if (!outcome) {
         return false;
       }

@@ -5,14 +5,13 @@
 
 #include "base/endian.hpp"
 #include "kladde/read/journal_repair.hpp"
+#include "kladde/read/newer.hpp"
 #include "kladde/read/reader.hpp"
 #include "kladde/read/sizes.hpp"
 
 namespace varve::kladde {
 
 namespace {
-
-constexpr std::size_t k_max_journal_repairs = 4096;
 
 bool records_decode(base::ByteSpan records) {
   RecordDecoder decoder(records);
@@ -87,31 +86,17 @@ class JournalRead {
     }
     VARVE_ASSIGN(const auto corrupt, find_corrupt_byte(pages_, out_.epoch, walker_.checkpoint(),
                                                        request_.max_memory_bytes, records_decode));
-    if (!corrupt) {
+    if (!corrupt || corrupt->is_in_last) {
       return false;
     }
-    VARVE_TRY(policy_.complain(corrupt_transaction(*corrupt)));
+    VARVE_TRY(
+        policy_.complain(corrupt_transaction(*corrupt, walker_.stop_place(), out_.transactions)));
     out_.corrupt = !request_.mend_slots || out_.repairs.size() == k_max_journal_repairs;
     if (!out_.corrupt) {
       out_.repairs.push_back(corrupt->repair);
       walker_.resume_with(corrupt->repair);
     }
     return !out_.corrupt;
-  }
-
-  Finding corrupt_transaction(const CorruptByte& corrupt) const {
-    Finding finding;
-    finding.code = word::corrupt_transaction;
-    finding.offset = walker_.stop_place().file_offset();
-    finding.unit = "transaction";
-    finding.index = out_.transactions;
-    finding.expected = Number::hex8(base::u8(corrupt.repair.value));
-    finding.actual = Number::hex8(base::u8(corrupt.found));
-    finding.message = "transaction " + std::to_string(out_.transactions) +
-                      " has a corrupt byte at file offset " +
-                      std::to_string(corrupt.repair.offset) +
-                      ", and committed transactions follow it; `varve repair` recovers them";
-    return finding;
   }
 
   Result<bool> take(const JournalTransaction& transaction) {
@@ -121,7 +106,13 @@ class JournalRead {
     for (;;) {
       auto record = decoder.next();
       if (!record) {
-        return refuse(transaction, record.error(), "is malformed");
+        Finding finding = malformed_transaction(transaction, record.error(), "is malformed");
+        if (has_newer_version(world_.header) && record.error().actual.value > k_record_move) {
+          ++out_.newer;
+          finding = as_newer(std::move(finding),
+                             "transaction " + std::to_string(transaction.index) + " has a record");
+        }
+        return refuse(transaction, std::move(finding));
       }
       if (!*record) {
         break;
@@ -130,7 +121,9 @@ class JournalRead {
     }
     VARVE_ASSIGN(const auto too_large, find_too_large(transaction));
     if (too_large) {
-      return refuse(transaction, *too_large, "makes an allocation larger than 2^32-1 bytes");
+      return refuse(transaction,
+                    malformed_transaction(transaction, *too_large,
+                                          "makes an allocation larger than 2^32-1 bytes"));
     }
     out_.records += records_.size();
     for (const Record& record : records_) {
@@ -139,9 +132,9 @@ class JournalRead {
     return take_ ? take_(transaction, records_) : Result<bool>(true);
   }
 
-  Result<bool> refuse(const JournalTransaction& transaction, const Fault& fault, const char* what) {
+  Result<bool> refuse(const JournalTransaction& transaction, Finding finding) {
     ++out_.malformed;
-    VARVE_TRY(policy_.complain(malformed_transaction(transaction, fault, what)));
+    VARVE_TRY(policy_.complain(std::move(finding)));
     if (see_malformed_) {
       see_malformed_(transaction);
     }

@@ -63,7 +63,8 @@ class RepairSearch {
       }
       VARVE_ASSIGN(const bool lost, is_lost_sector(repair, start.place, transaction->end));
       VARVE_ASSIGN(const Outcome next, examine(trial.checkpoint(), depth + 1));
-      if (lost || !(next.intact || next.corrupt)) {
+      const bool is_last = !next.intact && !next.corrupt;
+      if (lost || (is_last && depth > 0)) {
         break;
       }
       // Read after the successor was seen: a live writer has finished this byte by then.
@@ -72,7 +73,7 @@ class RepairSearch {
       if (found == repair.value) {
         break;
       }
-      return Outcome{false, CorruptByte{repair, found}};
+      return Outcome{false, CorruptByte{repair, found, is_last}};
     }
     return Outcome{};
   }
@@ -175,6 +176,20 @@ class RepairSearch {
 };
 
 }  // namespace
+
+Finding corrupt_transaction(const CorruptByte& corrupt, Place start, std::uint64_t index) {
+  Finding finding;
+  finding.code = word::corrupt_transaction;
+  finding.offset = start.file_offset();
+  finding.unit = "transaction";
+  finding.index = index;
+  finding.expected = Number::hex8(base::u8(corrupt.repair.value));
+  finding.actual = Number::hex8(base::u8(corrupt.found));
+  finding.message = "transaction " + std::to_string(index) + " has a corrupt byte at file offset " +
+                    std::to_string(corrupt.repair.offset) +
+                    ", and committed transactions follow it; `varve repair` recovers them";
+  return finding;
+}
 
 Result<std::optional<CorruptByte>> find_corrupt_byte(PageReader& pages, std::uint64_t epoch,
                                                      const Checkpoint& start,

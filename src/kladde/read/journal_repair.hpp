@@ -4,24 +4,32 @@
 // A walk stops at the first checksum mismatch, whether a torn write, stale bytes or corruption
 // caused it. Corruption is proven if changing one byte makes the transaction match the chain so
 // far and another transaction chains on from it: both then belong to this journal, and the writer
-// completed the first before it began the second.
+// completed the first before it began the second. Without a successor, the byte may also be the
+// only one that a torn write has missed.
 #pragma once
 
 #include <optional>
 
 #include "kladde/read/walker.hpp"
+#include "varve/finding.hpp"
 
 namespace varve::kladde {
+
+inline constexpr std::size_t k_max_journal_repairs = 4096;
 
 struct CorruptByte {
   ByteRepair repair;
   std::byte found{0};
+  bool is_in_last = false;  // no transaction follows, so corruption is not proven
 };
+
+// The finding of damage, for the transaction of that index which begins at `start`.
+Finding corrupt_transaction(const CorruptByte& corrupt, Place start, std::uint64_t index);
 
 // Whether the record bytes of a transaction are well formed.
 using RecordCheck = bool (*)(base::ByteSpan records);
 
-// Looks for that proof at `start`, where the walk of segment `epoch` stopped. Returns nullopt for
+// Looks for such a byte at `start`, where the walk of segment `epoch` stopped. Returns nullopt for
 // a journal of another epoch, for a sector lost in a power cut, and for a transaction that a live
 // writer has completed since. Errors are those of reading.
 Result<std::optional<CorruptByte>> find_corrupt_byte(PageReader& pages, std::uint64_t epoch,

@@ -5,6 +5,7 @@
 
 #include "base/text_coding.hpp"
 #include "kladde/payload/value.hpp"
+#include "kladde/read/newer.hpp"
 #include "kladde/read/policy.hpp"
 
 namespace varve::kladde {
@@ -44,6 +45,12 @@ class ReachCheck {
       error(word::value,
             "the schema table has been overwritten with zeros; if the program can still open the "
             "file, Document::purge restores it");
+      return {};
+    }
+    if (typed && !table && has_newer_version(header_)) {
+      Finding finding;
+      finding.unit = "types";
+      findings_.add(as_newer(std::move(finding), "the schema table has a descriptor"));
       return {};
     }
     if (!table) {

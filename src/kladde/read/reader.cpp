@@ -83,10 +83,7 @@ class WorldLoad {
     VARVE_ASSIGN(const io::FileIdentity identity, file_.identity());
     world_.file_bytes = identity.size_bytes;
     world_.page_count = std::min(identity.size_bytes / k_page_bytes, k_max_pages);
-    VARVE_ASSIGN(world_.slots, read_slots(file_));
-    if (request_.mend_slots) {
-      mend_slots(world_.slots);
-    }
+    VARVE_ASSIGN(world_.slots, read_slots_for(file_, request_));
     return {};
   }
 
@@ -95,14 +92,9 @@ class WorldLoad {
     PageReader pages(file_, world_.page_count);
     VARVE_ASSIGN(const SpanEvidence evidence,
                  find_span_evidence(pages, world_.slots, request_.max_memory_bytes));
-    if (evidence == SpanEvidence::none) {
+    VARVE_ASSIGN(const bool is_confirmed, confirms(evidence));
+    if (!is_confirmed) {
       return false;
-    }
-    if (evidence != SpanEvidence::proven) {
-      VARVE_ASSIGN(const bool broken, breaks_dialect());
-      if (!broken) {
-        return false;
-      }
     }
     Finding finding;
     finding.code = word::revision;
@@ -111,11 +103,10 @@ class WorldLoad {
     finding.length = k_page_bytes;
     finding.unit = "header";
     finding.message =
-        evidence == SpanEvidence::proven
+        evidence != SpanEvidence::parses
             ? "the file uses the span revision of kladde, for which this build "
               "supports only info, verify, cat, get --root, explain, backup and repair"
-            : "the file appears to use the span revision of kladde and has no schema "
-              "that this build knows; open it with the program that wrote it";
+            : k_no_known_span_schema;
     VARVE_TRY(policy_.complain(std::move(finding)));
     return true;
   }
@@ -146,6 +137,39 @@ class WorldLoad {
     return std::move(world_);
   }
 
+  // Whether the evidence shows a file of the span revision, given how it reads as allocations.
+  Result<bool> confirms(SpanEvidence evidence) const {
+    switch (evidence) {
+      case SpanEvidence::none:
+        return false;
+      case SpanEvidence::proven:
+        return true;
+      case SpanEvidence::parses_in_part:
+        return is_malformed_in_both_dialects();
+      case SpanEvidence::parses:
+      case SpanEvidence::parses_without_schema:
+        break;
+    }
+    return breaks_dialect();
+  }
+
+ private:
+  // A lost table page breaks every reading, so only the intact ones can tell the revisions apart.
+  Result<bool> is_malformed_in_both_dialects() const {
+    Slots slots = world_.slots;
+    mend_slots(slots);
+    for (const Dialect dialect : {Dialect::a, Dialect::b}) {
+      PageReader pages(file_, world_.page_count);
+      FindingList findings;
+      VARVE_TRY(walk_tables(pages, slots, slots.governing.value_or(0),
+                            {dialect, request_.max_memory_bytes}, Policy::report(findings)));
+      if (std::ranges::count(findings.findings(), word::table_page, &Finding::code) == 0) {
+        return false;
+      }
+    }
+    return true;
+  }
+
   // Whether the newest table or journal is invalid in the dialect that was asked for.
   Result<bool> breaks_dialect() const {
     LoadRequest request;
@@ -168,7 +192,6 @@ class WorldLoad {
     return find_unsized(**world, request.dialect).has_value();
   }
 
- private:
   Result<void> take(Id id, const Resolution& resolution) {
     if (resolution.fault && world_.tree.complete) {
       Finding finding;
@@ -262,13 +285,15 @@ Result<bool> is_typed_span_file(const io::File& file, std::uint64_t max_memory_b
   VARVE_ASSIGN(const Slots slots, read_slots(file));
   PageReader pages(file, std::min(identity.size_bytes / k_page_bytes, k_max_pages));
   VARVE_ASSIGN(const SpanEvidence evidence, find_span_evidence(pages, slots, max_memory_bytes));
-  if (evidence != SpanEvidence::parses_without_schema) {
-    return evidence == SpanEvidence::proven;
+  if (evidence == SpanEvidence::none || evidence == SpanEvidence::parses) {
+    return false;
   }
   LoadRequest request;
   request.max_memory_bytes = max_memory_bytes;
   const Policy strict = Policy::strict(file.path());
-  return WorldLoad(file, request, strict).breaks_dialect();
+  WorldLoad load(file, request, strict);
+  VARVE_TRY(load.begin());
+  return load.confirms(evidence);
 }
 
 Result<void> refuse_span_revision(const io::File& file, Dialect dialect) {
@@ -332,6 +357,21 @@ Result<std::optional<std::uint64_t>> governing_epoch(const io::File& file) {
     return std::nullopt;
   }
   return slots.slot[*slots.governing].header.epoch;
+}
+
+Result<Slots> read_slots_for(const io::File& file, const LoadRequest& request) {
+  VARVE_ASSIGN(Slots slots, read_slots(file));
+  if (request.mend_slots) {
+    mend_slots(slots);
+  }
+  if (request.ignores_reader_version) {
+    for (Slot& slot : slots.slot) {
+      Header& header = slot.header;
+      header.format_version = std::max(header.format_version, header.min_reader_version);
+      header.min_reader_version = k_reader_version;
+    }
+  }
+  return slots;
 }
 
 std::array<std::optional<SlotMend>, 2> mend_slots(Slots& slots) {

@@ -32,6 +32,8 @@ struct LoadRequest {
   bool check_data = true;  // read and check every data page in use
   // Reads through a header slot or a committed transaction that has one corrupt byte.
   bool mend_slots = false;
+  // Reads a file that requires a newer reader as if only its format_version were newer.
+  bool ignores_reader_version = false;
   bool sum_journal_pages = false;  // fills in Journal::sums, for CheckedPages
   std::uint64_t max_memory_bytes = std::uint64_t{1} << 30;
   unsigned threads = 1;
@@ -82,8 +84,8 @@ Result<void> check_writable(const World& world, Dialect dialect, const std::stri
 
 // Whether the file is of the span revision and has a schema, so that load_span_world() applies.
 Result<bool> is_typed_span_file(const io::File& file, std::uint64_t max_memory_bytes);
-// Fails with ErrorCode::unsupported for any other file of the span revision, which nothing reads.
-// For callers that do not load a world.
+// Fails with ErrorCode::unsupported for any other file of the span revision, whose checksums alone
+// can be verified. For callers that do not load a world.
 Result<void> refuse_span_revision(const io::File& file, Dialect dialect);
 // Whether a file that was loaded as dialect A is also a writable store of dialect B with other
 // contents.
@@ -103,6 +105,7 @@ struct Journal {
   std::uint64_t records = 0;
   std::array<std::uint64_t, 7> records_by_kind{};  // indexed by tag
   std::uint64_t malformed = 0;                     // transactions
+  std::uint64_t newer = 0;                         // of those, the ones with newer data
   std::uint64_t stream_bytes = 0;                  // of the whole transactions and their trailers
   // Whether the pointer asks a writer to flush before its first append (section 3.1).
   bool pointer_unusable = false;
@@ -139,6 +142,9 @@ Result<Journal> replay_journal(const io::File& file, const World& world, const L
 
 // Where the governing header is now; nullopt if none is valid. For readers of live stores.
 Result<std::optional<std::uint64_t>> governing_epoch(const io::File& file);
+
+// Reads both slots, and applies the request's `mend_slots` and `ignores_reader_version`.
+Result<Slots> read_slots_for(const io::File& file, const LoadRequest& request);
 
 // Puts one hurt byte back in each slot that fails because of it. Gives what was mended, by slot.
 std::array<std::optional<SlotMend>, 2> mend_slots(Slots& slots);

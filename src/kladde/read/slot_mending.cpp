@@ -122,4 +122,12 @@ std::optional<SlotMend> find_flipped_bit(base::ByteSpan page) {
   return found.size() == 1 ? std::optional(found.front()) : std::nullopt;
 }
 
+base::Bytes with_bit_corrected(base::ByteSpan page) {
+  base::Bytes corrected(page.begin(), page.end());
+  if (const auto bit = find_flipped_bit(page)) {
+    corrected[bit->offset] = bit->value;
+  }
+  return corrected;
+}
+
 }  // namespace varve::kladde

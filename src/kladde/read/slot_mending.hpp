@@ -28,5 +28,7 @@ std::optional<MendedSlot> mend_slot(unsigned index, base::ByteSpan page);
 // The same for one bit of a table or data page. Two wrong bits never pass for one, and a page with
 // many does once in some 130,000 cases.
 std::optional<SlotMend> find_flipped_bit(base::ByteSpan page);
+// A copy of the page, with that bit corrected if there is one.
+base::Bytes with_bit_corrected(base::ByteSpan page);
 
 }  // namespace varve::kladde

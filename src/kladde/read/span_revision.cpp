@@ -7,6 +7,7 @@
 
 #include "base/cursor.hpp"
 #include "kladde/payload/span_types.hpp"
+#include "kladde/read/newer.hpp"
 #include "kladde/read/reader.hpp"
 
 namespace varve::kladde {
@@ -43,6 +44,10 @@ class SpanProbe {
         return SpanEvidence::proven;
       }
     }
+    if (std::ranges::count(tree.faults(), Verdict::damaged, &Finding::verdict) != 0 &&
+        !tree.is_complete()) {
+      return SpanEvidence::parses_in_part;
+    }
     if (!schema || !tree.follow(header_.root_allocation) ||
         !tree.follow(header_.consolidator_state)) {
       return SpanEvidence::none;
@@ -78,7 +83,7 @@ class SpanProbe {
   Result<bool> has_bad_page(const std::vector<SpanEntry>& chain) {
     for (const SpanEntry& span : chain) {
       const std::uint64_t number = span.address / k_page_bytes;
-      if (span.form != SpanEntry::Form::ref || number < k_first_free_page) {
+      if (span.form == SpanEntry::Form::zero || number < k_first_free_page) {
         continue;
       }
       if (number >= pages_.page_count()) {
@@ -126,79 +131,94 @@ class SpanProbe {
 
 }  // namespace
 
-std::unexpected<Error> unknown_in_span_file(const io::File& file, std::uint64_t offset,
-                                            const std::string& what) {
-  auto error = fail(ErrorCode::unsupported, word::revision,
-                    what + "; the file may use a later form of the span revision", file.path());
-  error.error().offset = offset;
-  return error;
+Finding unknown_in_span_file(std::uint64_t offset, const std::string& what) {
+  Finding finding = aside(Severity::error, word::revision, offset,
+                          what + "; the file may use a later form of the span revision");
+  finding.verdict = Verdict::unknown;
+  return finding;
 }
 
-std::unexpected<Error> bad_span_page(const io::File& file, std::uint64_t page, const Fault& fault) {
-  auto error =
-      fail(ErrorCode::damaged, fault.word,
-           "page " + std::to_string(page) + ", which the header reaches, is corrupt or missing",
-           file.path());
-  error.error().offset = page * k_page_bytes;
-  error.error().length = k_page_bytes;
-  error.error().unit = "page";
-  error.error().expected = fault.expected;
-  error.error().actual = fault.actual;
-  return error;
+Finding newer_in_span_file(std::uint64_t offset, const std::string& what) {
+  Finding finding = unknown_in_span_file(offset, what);
+  finding.is_newer = true;
+  return finding;
+}
+
+Finding bad_span_page(const Header& header, std::uint64_t page, const Fault& fault) {
+  Finding finding = page_finding(
+      0, "page", fault,
+      "page " + std::to_string(page) + ", which the header reaches, is corrupt or missing");
+  finding.offset = page * k_page_bytes;  // an entry can name a page that no PageNumber can
+  finding.index = page;
+  return classify_page(std::move(finding), header, fault);
 }
 
 Result<SpanTree> SpanTree::read(PageReader& pages, const Slots& slots, unsigned slot,
                                 std::uint64_t max_memory_bytes) {
-  const io::File& file = pages.file();
-  const std::uint64_t epoch = slots.slot[slot].header.epoch;
+  const Header& header = slots.slot[slot].header;
   SpanTree tree;
-  tree.take(file, slot, epoch,
+  tree.take(slot, header.epoch,
             base::ByteSpan(slots.bytes[slot])
                 .subspan(k_slot_content_offset, slots.slot[slot].content_bytes));
   while (tree.decodes_ && !tree.waiting_.empty()) {
     const std::uint64_t number = tree.waiting_.back();
     tree.waiting_.pop_back();
-    if ((tree.spans_.size() + tree.waiting_.size()) * k_bytes_per_span > max_memory_bytes) {
-      tree.note(
-          fail(ErrorCode::limit, word::limit, "the span table exceeds --max-memory", file.path()));
+    const std::uint64_t held = tree.spans_.size() + tree.waiting_.size() + tree.faults_.size();
+    if (held * k_bytes_per_span > max_memory_bytes) {
+      Finding limit = aside(Severity::error, word::limit, 0, "the span table exceeds --max-memory");
+      limit.verdict = Verdict::unknown;
+      tree.lose(std::move(limit));
       break;
     }
     if (number < k_first_free_page || number >= pages.page_count() || !tree.pages_.insert(number)) {
-      tree.note(bad_span_page(file, number, {word::not_a_tree, 0, {}, {}}));
+      tree.lose(bad_span_page(header, number, {word::not_a_tree, 0, {}, {}}));
       continue;
     }
     VARVE_ASSIGN(const base::ByteSpan page, pages.page(number));
-    if (const auto view = expect_page(page, k_kind_table, epoch)) {
-      tree.take(file, static_cast<PageNumber>(number), view->epoch, view->content);
-    } else {
-      tree.note(bad_span_page(file, number, view.error()));
-    }
+    tree.visit(header, static_cast<PageNumber>(number), page);
   }
   return tree;
 }
 
-void SpanTree::note(std::unexpected<Error> fault) {
-  if (!fault_) {
-    fault_ = std::move(fault).error();
+void SpanTree::visit(const Header& header, PageNumber number, base::ByteSpan page) {
+  const auto view = expect_page(page, k_kind_table, header.epoch);
+  if (view) {
+    take(number, view->epoch, view->content);
+    return;
+  }
+  const base::Bytes corrected = with_bit_corrected(page);
+  if (const auto original = expect_page(corrected, k_kind_table, header.epoch)) {
+    faults_.push_back(bad_span_page(header, number, view.error()));
+    take(number, original->epoch, original->content);
+  } else {
+    lose(bad_span_page(header, number, view.error()));
   }
 }
 
-void SpanTree::take(const io::File& file, PageNumber page, std::uint64_t epoch,
-                    base::ByteSpan content) {
+void SpanTree::lose(Finding fault) {
+  is_complete_ = false;
+  faults_.push_back(std::move(fault));
+}
+
+void SpanTree::take(PageNumber page, std::uint64_t epoch, base::ByteSpan content) {
   const auto table = decode_span_table(content, content_address(page));
   if (!table) {
     decodes_ = false;
-    return note(unknown_in_span_file(file, content_address(page), "a table page does not decode"));
+    lose(unknown_in_span_file(content_address(page), "a table page does not decode"));
+    return;
   }
   waiting_.insert(waiting_.end(), table->children.begin(), table->children.end());
+  bool has_repeats = false;
   for (const SpanEntry& entry : table->entries) {
     const auto [found, fresh] = spans_.try_emplace(entry.id, Newest{entry, epoch, false});
     if (!fresh && found->second.epoch == epoch) {
-      note(
-          unknown_in_span_file(file, content_address(page), "a span has two entries in one epoch"));
+      has_repeats = true;
     } else if (found->second.epoch < epoch) {
       found->second = {entry, epoch, false};
     }
+  }
+  if (has_repeats) {
+    lose(unknown_in_span_file(content_address(page), "a span has two entries in one epoch"));
   }
 }
 
@@ -233,7 +253,15 @@ Result<SpanEvidence> find_span_evidence(PageReader& pages, const Slots& slots,
   if (!newest.governing) {
     return SpanEvidence::none;
   }
-  return SpanProbe(pages, newest, *newest.governing, max_memory_bytes).run();
+  VARVE_ASSIGN(const SpanEvidence evidence,
+               SpanProbe(pages, newest, *newest.governing, max_memory_bytes).run());
+  const unsigned older = 1 - *newest.governing;
+  if (evidence != SpanEvidence::parses_in_part || !newest.slot[older].valid()) {
+    return evidence;
+  }
+  VARVE_ASSIGN(const SpanEvidence of_older,
+               SpanProbe(pages, newest, older, max_memory_bytes).run());
+  return of_older == SpanEvidence::proven ? of_older : evidence;
 }
 
 }  // namespace varve::kladde

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/assert.hpp"
+#include "kladde/read/newer.hpp"
 
 namespace varve::kladde {
 
@@ -59,6 +60,20 @@ Finding why_no_header(const Slots& slots, std::uint64_t file_bytes) {
   return finding;
 }
 
+// Whether the newest slot with a matching checksum is invalid only for a later release's page kind.
+bool has_header_of_newer_kind(const Slots& slots) {
+  for (unsigned index = 0; index < k_slot_count; ++index) {
+    const Slot& slot = slots.slot[index];
+    const Slot& other = slots.slot[1 - index];
+    if (slot.status == SlotStatus::kind && has_newer_version(slot.header) &&
+        base::u8(slots.bytes[index][k_slot_kind_offset]) > k_kind_data &&
+        (!other.valid() || other.header.epoch < slot.header.epoch)) {
+      return true;
+    }
+  }
+  return false;
+}
+
 // One page that waits to be walked.
 struct Waiting {
   PageNumber page;
@@ -92,7 +107,9 @@ class TreeWalk {
  private:
   Result<void> complain(PageNumber page, const Fault& fault, std::string message) {
     tree_.complete = false;
-    return policy_.complain(page_finding(page, "table page", fault, std::move(message)));
+    return policy_.complain(
+        classify_page(page_finding(page, "table page", fault, std::move(message)),
+                      slots_.slot[root_].header, fault));
   }
 
   Result<void> visit(const Waiting& waiting, std::uint64_t max_epoch) {
@@ -216,9 +233,13 @@ class TreeWalk {
 Result<Slots> read_slots(const io::File& file) {
   Slots out;
   for (unsigned i = 0; i < k_slot_count; ++i) {
-    // Slot 0 is read far enough to recognise larger pages.
-    out.bytes[i].resize(i == 0 ? k_largest_page : k_page_bytes);
-    VARVE_ASSIGN(const std::size_t got, file.read_at(out.bytes[i], i * k_page_bytes));
+    out.bytes[i].resize(k_page_bytes);
+    VARVE_ASSIGN(std::size_t got, file.read_at(out.bytes[i], i * k_page_bytes));
+    // If slot 0 declares larger pages, it is read far enough to verify that.
+    if (i == 0 && base::u8(out.bytes[i][k_log2_page_size_offset]) > k_log2_page_bytes) {
+      out.bytes[i].resize(k_largest_page);
+      VARVE_ASSIGN(got, file.read_at(out.bytes[i], 0));
+    }
     out.bytes[i].resize(got);
     out.slot[i] = decode_slot(i, out.bytes[i]);
     out.bytes[i].resize(std::min(got, k_page_bytes));
@@ -229,6 +250,11 @@ Result<Slots> read_slots(const io::File& file) {
 
 Result<std::optional<unsigned>> choose_slot(const Slots& slots, std::uint64_t file_bytes,
                                             Generation generation, const Policy& policy) {
+  if (has_header_of_newer_kind(slots)) {
+    VARVE_TRY(policy.complain(store_finding(word::version, Verdict::unknown,
+                                            "the newest header has a later version's page kind")));
+    return std::nullopt;
+  }
   if (!slots.governing) {
     VARVE_TRY(policy.complain(why_no_header(slots, file_bytes)));
     return std::nullopt;

@@ -32,7 +32,9 @@ Result<model::SalvageTrial> compare_document(const Format& format,
 std::optional<RestoreCount> count_restored_entries(const Format& format,
                                                    const model::SalvageTrial& salvage,
                                                    const std::string& backup) {
-  if (!model::has_effect(salvage.report.consequences, "entries_kept")) {
+  // A salvage that can only go back to an earlier state counts no entries.
+  if (!model::has_effect(salvage.report.consequences, "entries_kept") &&
+      !model::has_effect(salvage.report.consequences, "changes_undone")) {
     return std::nullopt;
   }
   const auto compared = compare_document(format, salvage, backup);

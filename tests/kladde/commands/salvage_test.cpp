@@ -32,7 +32,7 @@ TEST_F(KladdeSalvage, OfEveryFixtureWhatTheLogShowsIsKept) {
   }
   EXPECT_EQ(refused,
             (std::set<std::string>{
-                "edge/b02-short: no-valid-header", "edge/b03-min-reader-version: unsupported",
+                "edge/b02-short: no-valid-header", "edge/b03-min-reader-version: newer-data",
                 "edge/b04-page-size: unsupported", "edge/b06-header-parity: no-valid-header",
                 "edge/b28-content-size: no-valid-header"}));
 }

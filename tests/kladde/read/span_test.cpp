@@ -2,6 +2,7 @@
 // Reading typed files of the span revision: samples, seals, external bytes, faults, values.
 #include <gmock/gmock.h>
 
+#include "base/reasons.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/state/span_world.hpp"
 #include "tests/kladde/foreign.hpp"
@@ -80,6 +81,37 @@ class SpanText : public ::testing::Test {
     const auto root = view->get("/", {}, findings);
     return root ? out + " " + root->document.find("resolved")->text() : out;
   }
+  // Replaces the file with its salvage. Returns the codes of the consequences, or the refusal.
+  std::string salvage() {
+    const auto files = memory(bytes_);
+    SalvageRequest request;
+    request.target = "/salvaged";
+    FindingList findings;
+    const auto report = format().salvage(*files, k_path, request, findings);
+    if (!report) {
+      return report.error().reason;
+    }
+    EXPECT_EQ(report->all_bytes(), bytes_.size());
+    bytes_ = files->get(request.target).value();
+    std::string codes;
+    for (const Consequence& one : report->consequences) {
+      codes += one.code;
+    }
+    return codes;
+  }
+  // Gives slot 0 a header of epoch 2, with the value "sea" in data page 6 and its journal at 5.
+  void flush() {
+    Header header = decode_slot(1, base::ByteSpan(bytes_).subspan(k_page_bytes)).header;
+    header.epoch = 2;
+    header.journal_pointer = 5;
+    put(0, slot_page(header, hex("00  01 00 04 968003 00  02 06 0186 00")));
+    put(6, framed_page(k_kind_data, 2, hex("736561ff")));
+  }
+  void put(PageNumber page, const base::Bytes& content) {
+    std::ranges::copy(content,
+                      bytes_.begin() + std::ptrdiff_t{page} * std::ptrdiff_t{k_page_bytes});
+  }
+  void ruin(PageNumber page) { put(page, base::Bytes(k_page_bytes, std::byte{0xA5})); }
   base::Bytes bytes_;
 };
 
@@ -101,13 +133,94 @@ TEST_F(SpanText, ExternalBytesThatDidNotReachTheDiskAreATornTail) {
 
 TEST_F(SpanText, ASalvageRemovesOnlyATornTail) {
   journal(2, 4, {"00 01 73", "00 00 01 02 00 03 8bc001 b73f4b36"});
-  const auto files = memory(bytes_);
-  SalvageRequest request;
-  request.target = "/salvaged";
-  FindingList findings;
-  EXPECT_EQ(must(format().salvage(*files, k_path, request, findings)).verdict, Verdict::torn);
-  bytes_ = files->get(request.target).value();
+  EXPECT_EQ(salvage(), "changes_undone");
   EXPECT_EQ(outcome(), R"(clean "sea")");
+}
+
+TEST_F(SpanText, ASalvageCorrectsAnyFlippedBit) {
+  journal(2, 4, {"00 01 73", "00 00 01 02 00 03 8bc001 b73f4b36", "00 01 69"});
+  put(6, framed_page(k_kind_data, 2, bytes_of("abc")));
+  const base::Bytes intact = bytes_;
+  ASSERT_EQ(outcome(), R"(clean "sabcia")");
+  // The bytes that a checksum covers in each page.
+  for (const auto& [page, length] :
+       std::map<std::size_t, std::size_t>{{0, 64}, {1, 76}, {2, 25}, {3, 17}, {4, 34}, {6, 18}}) {
+    for (std::size_t at = 0; at < length; ++at) {
+      bytes_[page * k_page_bytes + at] ^= std::byte{1} << (at % 8);
+      ASSERT_THAT(outcome(), testing::Not(testing::StartsWith(R"(clean ")"))) << page << ' ' << at;
+      ASSERT_EQ(salvage(), "") << page << ' ' << at;
+      ASSERT_TRUE(bytes_ == intact) << page << ' ' << at;
+    }
+  }
+}
+
+TEST_F(SpanText, ASealMakesGoodALostHeaderOrPage) {
+  journal(2, 4, {"00 01 73", "00 00 00 05"});
+  flush();
+  journal(3, 5, {"02 00 01 61"});
+  const base::Bytes intact = bytes_;
+  for (const PageNumber page : {0U, 1U, 6U}) {
+    bytes_ = intact;
+    ruin(page);
+    // The newest journal has no seal, so nothing shows that slot 1 had the older header.
+    EXPECT_EQ(salvage(), page == 1 ? "changes_undone" : "") << page;
+    EXPECT_EQ(outcome(), R"(clean "asea")") << page;
+  }
+}
+
+TEST_F(SpanText, WithoutASealTheOlderWorldAdmitsItsLoss) {
+  journal(2, 4, {"00 01 73"});
+  flush();
+  journal(3, 5, {"02 00 01 61"});
+  const base::Bytes intact = bytes_;
+  for (const PageNumber page : {0U, 6U}) {
+    bytes_ = intact;
+    ruin(page);
+    EXPECT_THAT(outcome(), testing::StartsWith("damaged")) << page;
+    EXPECT_EQ(salvage(), "changes_undone") << page;
+    EXPECT_EQ(outcome(), R"(clean "sea")") << page;
+  }
+  ruin(3);
+  EXPECT_EQ(salvage(), word::needs_backup);
+}
+
+TEST_F(SpanText, AZeroedFirstHeaderIsDamageAndNotNewerData) {
+  Header first;
+  first.journal_pointer = 5;
+  put(0, slot_page(first, hex("00")));
+  journal(1, 5, {"02 00 04 746561ff"});
+  journal(2, 4, {"00 01 73"});
+  put(1, base::Bytes(k_page_bytes));
+  EXPECT_THAT(outcome(), testing::StartsWith("damaged"));
+  EXPECT_EQ(salvage(), word::no_header);
+}
+
+TEST_F(SpanText, ACorrectedHeaderDoesNotUndoWhatWasWrittenWithoutIt) {
+  flush();
+  bytes_[k_root_fingerprint_offset] ^= std::byte{1};
+  journal(2, 4, {"00 01 70"});
+  EXPECT_EQ(salvage(), "changes_undone");
+  EXPECT_EQ(outcome(), R"(clean "pea")");
+}
+
+TEST_F(SpanText, NoDamageLetsASalvageDropAnUnknownRecord) {
+  const base::Bytes flushed = bytes_;
+  // A flipped bit in a page, and one in the journal; then external bytes that are missing.
+  for (const auto& [first, flipped] : std::vector<std::pair<std::string, std::size_t>>{
+           {"00 01 73", 3 * k_page_bytes + k_content_offset},
+           {"00 01 73", 4 * k_page_bytes + 3},
+           {"00 00 01 02 00 03 8bc001 b73f4b36", 6 * k_page_bytes}}) {
+    bytes_ = flushed;
+    journal(2, 4, {first, "00 01 69", "00 00 02 00"});
+    bytes_[flipped] ^= std::byte{1};
+    const auto files = memory(bytes_);
+    FindingList findings;
+    must(must(format().open(*files, k_path, {}))->verify({}, findings));
+    ASSERT_EQ(findings.findings().size(), 2U);
+    EXPECT_FALSE(findings.findings().front().is_newer);
+    EXPECT_TRUE(findings.findings().back().is_newer);
+    EXPECT_EQ(salvage(), reasons::k_newer_data);
+  }
 }
 
 TEST_F(SpanText, ChecksumMismatchesAreDamage) {

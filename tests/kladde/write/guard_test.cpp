@@ -117,7 +117,6 @@ TEST(SpanRevision, CommandsThatNeedAllocationsExitWithThree) {
   const varve::test::ScratchDirectory scratch;
   const auto sample = varve::test::shared_path("samples/kladde/derived-counter.kladde");
   const std::string path = varve::test::copy_tree(sample, scratch / "counter").string();
-  const std::string out = (scratch / "out").string();
   using Commands = std::vector<std::vector<std::string>>;
   for (auto command : Commands{{"state"},
                                {"state", "--partial"},
@@ -126,13 +125,11 @@ TEST(SpanRevision, CommandsThatNeedAllocationsExitWithThree) {
                                {"append"},
                                {"recover"},
                                {"append", "--dialect", "a"},
-                               {"compact"},
-                               {"salvage", "--world", "newer", "-o", out}}) {
+                               {"compact"}}) {
     command.push_back(path);
     EXPECT_EQ(run_tool(command).exit_code, 3) << command.front();
   }
   EXPECT_EQ(varve::test::read_file(path), varve::test::read_file(sample));
-  EXPECT_FALSE(std::filesystem::exists(out));
 }
 
 TEST(SpanRevision, WithoutASchemaReadingCommandsExitWithThree) {
@@ -250,13 +247,15 @@ TEST(HeaderFields, AFlushKeepsANewerFormatVersion) {
   EXPECT_EQ(must(open_strictly(*files, k_path)).world.header.format_version, 5U);
 }
 
-TEST(HeaderFields, SalvageReportsANewerFormatVersionThatItDoesNotKeep) {
+TEST(HeaderFields, ASalvageKeepsANewerFormatVersion) {
   Header header;
   header.format_version = 5;
   const auto files = memory(slot_page(header, hex("00")));
+  SalvageRequest request;
+  request.target = "/salvaged";
   FindingList findings;
-  must(find_format("kladde")->salvage(*files, k_path, {}, findings));
-  EXPECT_EQ(std::ranges::count(findings.findings(), "version-not-kept", &Finding::code), 1);
+  must(find_format("kladde")->salvage(*files, k_path, request, findings));
+  EXPECT_EQ(must(open_strictly(*files, "/salvaged")).world.header.format_version, 5U);
 }
 
 TEST(ReadOnlyStore, ReadsBesideAWriterAndChangesNothing) {

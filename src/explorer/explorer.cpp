@@ -10,6 +10,7 @@
 #include "explorer/explorer_documents.hpp"
 #include "explorer/explorer_page.hpp"
 #include "http/parameters.hpp"
+#include "model/newer_data.hpp"
 #include "store/damage_advice.hpp"
 
 namespace varve::serve {
@@ -89,7 +90,13 @@ class Explorer::Call {
  private:
   Json check_with_advice(const ExploredStore::CheckState& state) const {
     Json json = check_json(state);
-    if (state.result != nullptr && state.result->report.verdict == Verdict::damaged) {
+    if (state.result == nullptr) {
+      return json;
+    }
+    if (std::ranges::any_of(state.result->findings.findings(), &Finding::is_newer)) {
+      json.set("advice", "a later release has written a part of this store, so " +
+                             std::string(model::k_newer_data_advice));
+    } else if (state.result->report.verdict == Verdict::damaged) {
       json.set("advice", store::damage_advice(store_.files(), store_.path()));
     }
     return json;

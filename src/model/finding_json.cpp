@@ -17,6 +17,9 @@ Json finding_json(const Finding& finding) {
   if (!finding.stage.empty()) {
     json.set("stage", finding.stage);
   }
+  if (finding.is_newer) {
+    json.set("is_newer", true);
+  }
   json.set("file", finding.file)
       .set("offset", finding.offset)
       .set("length", finding.length)

@@ -11,6 +11,7 @@
 #include "engine/fill/fill.hpp"
 #include "io/join.hpp"
 #include "model/beyond_salvage.hpp"
+#include "model/newer_data.hpp"
 #include "model/repair_advice.hpp"
 #include "remote/common/address.hpp"
 #include "store/damage_advice.hpp"
@@ -216,6 +217,13 @@ std::string repair_section(const Session& session, const VerifyReport& report,
 // The repair, and the commands that only read, for those who want to see for themselves.
 std::string next_steps(const Session& session, const Format& format, const VerifyReport& report,
                        const FindingList& findings) {
+  if (std::ranges::any_of(findings.findings(), &Finding::is_newer)) {
+    return session.style().bold("next") + '\n' +
+           advice_lines(session,
+                        base::format("A later release has written a part of this store, which is "
+                                     "not damage. To read that part or repair the store, {}.",
+                                     model::k_newer_data_advice));
+  }
   const std::string repair =
       is_broken(report, findings) ? repair_section(session, report, findings) : "";
   std::string advice =

@@ -19,6 +19,10 @@ class JssError(Exception):
         self.kind, self.text, self.block = kind, text, block
 
 
+class NewerKind(JssError):
+    """A block whose only fault is a kind above 7."""
+
+
 # ---------------------------------------------------------------- bodies
 
 def _column(code, data, at, n):
@@ -43,9 +47,8 @@ def decode_body(body):
             raise JssError("Decode", "no rows, but %d bytes follow" % (len(body) - 4))
         return []
     kinds = body[4 + 24 * n:4 + 25 * n]
-    for i, kind in enumerate(kinds):
-        if not 1 <= kind <= 7:
-            raise JssError("Decode", "kind %d in row %d" % (kind, i))
+    if 0 in kinds:
+        raise JssError("Decode", "kind 0 in row %d" % kinds.index(0))
     lengths = (body[4 + 25 * n:4 + 26 * n], _column("H", body, 4 + 26 * n, n),
                body[4 + 28 * n:4 + 29 * n], body[4 + 29 * n:4 + 30 * n],
                _column("I", body, 4 + 30 * n, n))
@@ -60,6 +63,8 @@ def decode_body(body):
         texts.append(pieces)
     if at != len(body):
         raise JssError("Decode", "%d bytes left over" % (len(body) - at))
+    if max(kinds) > 7:
+        raise NewerKind("Decode", "kind %d in row %d" % (max(kinds), kinds.index(max(kinds))))
     collections, dids, rkeys, revs, payloads = texts
     return list(map(Row, _column("Q", body, 4, n), _column("q", body, 4 + 8 * n, n),
                     _column("q", body, 4 + 16 * n, n), kinds, dids, collections, rkeys,
@@ -74,7 +79,8 @@ def decode_frame(frame, number=None):
     except FrameError as error:
         raise JssError("Decode", str(error), number) from None
     except JssError as error:
-        raise JssError("Decode", error.text, number) from None
+        refusal = type(error) if info.checksum else JssError
+        raise refusal("Decode", error.text, number) from None
 
 
 # ---------------------------------------------------------------- sealed files

@@ -11,13 +11,13 @@ Rows go to stdout as JSON Lines (keys sorted), violations to stderr. Active file
 are walked up to the end of their whole frames.
 
 Exit codes: 0 clean, 1 a rule is broken, 2 only an unfinished tail of an active
-file (torn, zero or an orphaned footer).
+file (torn, zero or an orphaned footer), 3 an intact block has a kind of a later release.
 """
 import argparse
 import os
 import sys
 
-from jss_check import JssError, Sealed
+from jss_check import JssError, NewerKind, Sealed
 from jss_lines import Fold, compact, dump, fixture_line, log_line
 from jss_oracle import HEADER_BYTES, segment_name, segment_number
 from jss_verify import Walk, deep_verify
@@ -122,8 +122,11 @@ def report(name, result, strict):
         print("%s: %s" % (name, warning), file=sys.stderr)
     if result.tail and not result.errors:
         print("%s: %s at %d" % (name, result.tail, result.good_end), file=sys.stderr)
-    if result.errors or strict and result.warnings:
+    broken = [error for error in result.errors if not isinstance(error, NewerKind)]
+    if broken or strict and result.warnings:
         return 1
+    if result.errors:
+        return 3
     return 2 if result.tail else 0
 
 

@@ -109,14 +109,16 @@ class FileExplainer {
       } else {
         meaning = rows_text();
       }
+      const bool is_intact = !fault || fault->is_newer;
+      const char* const refusal = is_intact ? "is not understood" : "cannot be decoded";
       rows_.container(frame.offset, frame.end() - frame.offset, 0, "block " + std::to_string(index),
-                      fault ? "cannot be decoded" : "decodes", std::move(meaning),
-                      fault ? Check::fails : Check::holds);
+                      fault ? refusal : "decodes", std::move(meaning),
+                      is_intact ? Check::holds : Check::fails);
       std::array<std::byte, k_length_prefix_bytes> raw;
       VARVE_TRY(file_.read(raw, frame.offset));
       rows_.expect("block_len", base::u64le(raw.data()) == frame.frame_bytes);
       VARVE_TRY(rows_.read_fields(k_length_prefix_fields, frame.offset, frame.prefix_bytes, 1));
-      return explain_zstd_frame(rows_, frame.zstd_offset(), frame.frame_bytes, 1, !fault);
+      return explain_zstd_frame(rows_, frame.zstd_offset(), frame.frame_bytes, 1, is_intact);
     });
   }
 

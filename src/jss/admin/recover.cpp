@@ -17,6 +17,7 @@
 #include "jss/write/recovery.hpp"
 #include "jss/write/seq_resumption.hpp"
 #include "model/consequences.hpp"
+#include "model/newer_data.hpp"
 
 namespace varve::jss {
 
@@ -64,7 +65,7 @@ class DamageElsewhere final : public FindingSink {
                         (finding.verdict == Verdict::unknown && files_.empty());
     if (!error_ && finding.severity == Severity::error && counts &&
         std::ranges::find(files_, finding.file) == files_.end()) {
-      error_ = to_error(finding);
+      error_ = finding.is_newer ? model::newer_data_error(finding) : to_error(finding);
     }
   }
   const std::optional<Error>& error() const { return error_; }

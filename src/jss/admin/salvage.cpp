@@ -9,6 +9,7 @@
 #include <span>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/ordered_work.hpp"
 #include "base/reasons.hpp"
 #include "engine/salvage_output.hpp"
@@ -22,6 +23,7 @@
 #include "jss/commands/salvage_log.hpp"
 #include "jss/read/block_reader.hpp"
 #include "jss/read/deep_verify.hpp"
+#include "jss/read/newer_data.hpp"
 #include "jss/read/scan_plan.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/tail.hpp"
@@ -29,6 +31,7 @@
 #include "jss/write/compaction_note.hpp"
 #include "jss/write/recovery.hpp"
 #include "model/cursor.hpp"
+#include "model/newer_data.hpp"
 
 namespace varve::jss {
 
@@ -82,9 +85,6 @@ class MemberSalvage {
 
   // `linked`: the new archive has this very file, so it is only accounted for.
   Result<void> run(bool linked) {
-    if (unreadable(segment_.head)) {
-      return lose(0, file_.size(), "file", segment_.head.fault->code, 0);
-    }
     if (choice_.walk) {
       walk_ = *std::move(choice_.walk);
     } else {
@@ -221,6 +221,10 @@ class MemberSalvage {
     at_ = frame.end();
     if (frame.prefix_differs()) {
       shared_.findings.add(prefix_finding(file_, frame, work.index));
+    }
+    if (work.fault && work.fault->is_newer) {
+      // The new footer would have to index rows whose meaning is unknown.
+      return std::unexpected(newer_block_error(file_, frame.offset, frame.end() - frame.offset));
     }
     if (work.fault) {
       shared_.findings.add(*work.fault);
@@ -510,7 +514,6 @@ Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& reques
     shared.compaction = read_compaction_note(*archive.directory()).value_or(CompactionNote());
   }
   VARVE_ASSIGN(auto choices, choose_rows(archive, intact, request.max_memory_bytes));
-  std::size_t unreadable_members = 0;
   for (std::size_t i = 0; i < archive.members().size(); ++i) {
     const Member& member = archive.members()[i];
     VARVE_TRY(archive.open_file(i));  // notices a replacement
@@ -528,9 +531,11 @@ Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& reques
     VARVE_TRY(report_hole_before(shared, archive, i));
     const bool single = !archive.is_directory();
     shared.is_last_member = i + 1 == archive.members().size();
-    // With nothing but files of an unknown version there would be no store to show for it.
-    if (unreadable(segment->head) && ++unreadable_members == archive.members().size()) {
-      return std::unexpected(to_error(*segment->head.fault));
+    if (unreadable(segment->head)) {
+      Error error = model::newer_data_error(*segment->head.fault);
+      error.path = segment->file->path();
+      error.message += base::format("; {}", model::k_newer_data_advice);
+      return std::unexpected(std::move(error));
     }
     const std::uint64_t counted = counted_records(report);
     const std::uint64_t unknown = report.unknown_records;

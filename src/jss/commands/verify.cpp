@@ -20,6 +20,7 @@
 #include "jss/read/block_reader.hpp"
 #include "jss/read/deep_verify.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "jss/read/newer_data.hpp"
 #include "jss/read/note_file.hpp"
 #include "jss/read/note_json.hpp"
 #include "jss/read/segment_gap.hpp"
@@ -55,12 +56,16 @@ class MemberVerifier {
         deep_(segment, options.max_memory_bytes) {}
 
   Result<MemberSummary> run() {
-    for (const Finding& finding : segment_.findings) {
-      findings_.add(finding);
-    }
     count_metadata();
     if (segment_.head.fault && segment_.head.fault->verdict == Verdict::unknown) {
+      Finding version = *segment_.head.fault;
+      VARVE_ASSIGN(version.is_newer, has_matching_checksums(*segment_.file, segment_.head,
+                                                            max_memory_, request_.quick));
+      findings_.add(std::move(version));
       return summary();
+    }
+    for (const Finding& finding : segment_.findings) {
+      findings_.add(finding);
     }
     VARVE_ASSIGN(walk_, walk_segment(*segment_.file, segment_.head, segment_.footer.get(),
                                      {WalkPolicy::report, max_memory_}));

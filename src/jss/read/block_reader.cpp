@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/checksum.hpp"
+#include "jss/codec/newer_block.hpp"
 
 namespace varve::jss {
 
@@ -110,7 +111,14 @@ Result<std::optional<Finding>> BlockReader::read(const OpenSegment& segment, con
   const bool over = std::string_view(fault->word) == k_frame_over_cap;
   const bool above_limit = std::string_view(fault->word) == k_frame_too_large ||
                            (over && max_memory_bytes_ < k_max_body_bytes);
-  return std::optional(decode_finding(file, frame, index, *fault, above_limit));
+  Finding finding = decode_finding(file, frame, index, *fault, above_limit);
+  if (is_newer_block(*fault, frame_, block)) {
+    block.columns = {};
+    finding.verdict = Verdict::unknown;
+    finding.is_newer = true;
+    finding.message = k_newer_block_text;
+  }
+  return std::optional(std::move(finding));
 }
 
 }  // namespace varve::jss

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "io/skip_hole.hpp"
+#include "jss/codec/newer_block.hpp"
 
 namespace varve::jss {
 
@@ -23,7 +24,9 @@ Result<bool> FrameProver::prove(std::uint64_t offset, std::uint64_t frame_bytes)
   }
   frame_.resize(static_cast<std::size_t>(frame_bytes));
   VARVE_TRY(file_.read(frame_, offset));
-  return !decoder_.decode(frame_, cap_bytes_, block_).has_value();
+  const auto fault = decoder_.decode(frame_, cap_bytes_, block_);
+  // A search that skipped a newer block would count it among the damaged bytes before it.
+  return !fault || is_newer_block(*fault, frame_, block_);
 }
 
 Result<FrameProver::Trial> FrameProver::try_out(std::uint64_t offset, const FrameExtent& frame,

@@ -9,7 +9,9 @@
 
 #include "base/ordered_work.hpp"
 #include "jss/codec/block.hpp"
+#include "jss/codec/newer_block.hpp"
 #include "jss/codec/press.hpp"
+#include "jss/read/newer_data.hpp"
 #include "jss/read/tail.hpp"
 #include "jss/write/cut_tail.hpp"
 
@@ -39,6 +41,10 @@ Result<void> replay_frames(const SegmentFile& file, const std::vector<FrameRef>&
     work.bytes.resize(frames[at].frame_bytes);
     VARVE_TRY(file.read(work.bytes, frames[at].zstd_offset()));
     if (const auto fault = decoders[worker].decode(work.bytes, k_max_body_bytes, work.block)) {
+      if (is_newer_block(*fault, work.bytes, work.block)) {
+        return std::unexpected(
+            newer_block_error(file, frames[at].offset, frames[at].end() - frames[at].offset));
+      }
       return refuse(frames[at], k_decode,
                     std::string("a frame of the segment does not decode: ") + fault->word);
     }

@@ -13,7 +13,9 @@
 #include "io/small_file.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/codec/newer_block.hpp"
 #include "jss/index/index_writer.hpp"
+#include "jss/read/newer_data.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/write/cut_tail.hpp"
 
@@ -45,6 +47,9 @@ Result<void> load(const SegmentFile& file, FrameDecoder& decoder, BlockWork& wor
   const base::ByteSpan frame = base::ByteSpan(work.frame).subspan(k_length_prefix_bytes);
   if (const auto fault = decoder.decode(frame, k_max_body_bytes, work.block)) {
     VARVE_TRY(file.still_whole());
+    if (is_newer_block(*fault, frame, work.block)) {
+      return std::unexpected(newer_block_error(file, entry.offset, bytes));
+    }
     return damaged(k_decode, std::string("the block does not decode: ") + fault->word);
   }
   if (work.block.columns.rows != entry.event_count) {

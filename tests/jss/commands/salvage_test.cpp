@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `salvage` of segments and archives: rows that come twice, blocks without rows, every kind of end,
 // bytes that nobody refers to.
+#include "base/reasons.hpp"
 #include "jss/codec/encode.hpp"
 #include "jss/read/archive.hpp"
 #include "tests/damage/salvage_checks.hpp"
@@ -308,13 +309,15 @@ TEST_F(Salvage, ALostEndIsAGapAndALostHeaderIsNone) {
   EXPECT_GE(archive->gaps().front().last, 40U);
 }
 
-TEST_F(Salvage, ASegmentOfAnUnknownVersionIsKeptAsItsBytes) {
+TEST_F(Salvage, AnArchiveWithASegmentOfALaterReleaseIsRefused) {
   make_archive(40);
-  const std::string unknown = varve::test::read_file(fixture("invalid/version_2.jss"));
-  put(segment_path(segments), unknown);
-  const Salvaged salvaged = salvage();
-  EXPECT_TRUE(Sight::of(files, "/new").lines == crash_lines(40));
-  EXPECT_EQ(salvaged.report.lost.bytes, unknown.size());
+  for (const char* const name : {"invalid/version_2.jss", "invalid/kind_8.jss"}) {
+    put(segment_path(segments), varve::test::read_file(fixture(name)));
+    std::string why;
+    EXPECT_FALSE(varve::test::salvage_and_check(format(), files, why));
+    EXPECT_TRUE(why.starts_with(reasons::k_newer_data)) << why;
+    EXPECT_FALSE(files.identity_of("/new"));
+  }
 }
 
 TEST_F(Salvage, AFileWithoutABlockBecomesAnEmptyStore) {
@@ -334,7 +337,7 @@ TEST_F(Salvage, AFileOfAnUnknownVersionIsRefused) {
   put_fixture("invalid/version_2.jss");
   std::string why;
   EXPECT_FALSE(varve::test::salvage_and_check(format(), files, why));
-  EXPECT_TRUE(why.starts_with(k_invalid_footer)) << why;
+  EXPECT_TRUE(why.starts_with(reasons::k_newer_data)) << why;
 }
 
 TEST_F(Salvage, BlocksWithoutRowsStayInSealedSegmentsAlone) {

@@ -346,7 +346,7 @@ TEST(JssScan, StrictStopsAtTheFirstFault) {
   const Scanned lenient = scan_lines(*view);
   EXPECT_EQ(strict.findings.size(), 1U);
   EXPECT_LT(strict.lines.size(), lenient.lines.size());
-  EXPECT_EQ(strict.summary.verdict, Verdict::damaged);
+  EXPECT_EQ(strict.summary.verdict, Verdict::unknown);
 }
 
 TEST(JssScan, PayloadForms) {

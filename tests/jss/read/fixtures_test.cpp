@@ -166,15 +166,18 @@ TEST(JssFixtures, EachInvalidFileGivesItsStageAndErrorClass) {
     EXPECT_EQ(first->code, c.error) << verified.text();
     const bool decode = c.stage == "decode block 1";
     EXPECT_EQ(first->stage, decode ? "decode" : c.stage);
+    const bool newer = c.file == "version_2.jss" || c.file == "kind_8.jss";
     if (decode) {
       EXPECT_EQ(first->index, 1U);
       EXPECT_EQ(first->unit, "block");
       // The index says how many rows are gone, and the other two blocks are intact.
-      EXPECT_EQ(verified.report.lost_records + verified.report.intact_records, 12U);
-      EXPECT_GT(verified.report.lost_records, 0U);
+      const std::uint64_t unread =
+          newer ? verified.report.unknown_records : verified.report.lost_records;
+      EXPECT_EQ(unread + verified.report.intact_records, 12U);
+      EXPECT_GT(unread, 0U);
       EXPECT_EQ(verified.findings.size(), 1U) << verified.text();
     }
-    const bool newer = c.file == "version_2.jss";
+    EXPECT_EQ(first->is_newer, newer);
     EXPECT_EQ(verified.report.verdict, newer ? Verdict::unknown : Verdict::damaged);
   }
 }

@@ -63,7 +63,7 @@ bool shows_damaged_side_file(EntryRules rules, const Finding& finding) {
   const EntryRule* const rule = rule_for(rules, finding.file);
   // A recorded gap is what an intact list says.
   return rule != nullptr && is_worth_keeping(rule->role) && finding.severity != Severity::note &&
-         finding.code != k_recorded_gap;
+         finding.code != k_recorded_gap && !finding.is_newer;
 }
 
 Result<std::set<std::string>> damaged_side_files(const Format& format, StoreView& view) {

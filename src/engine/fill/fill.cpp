@@ -16,6 +16,7 @@
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
 #include "model/gap_list.hpp"
+#include "model/newer_data.hpp"
 #include "model/option_values.hpp"
 
 namespace varve::model {
@@ -57,6 +58,11 @@ bool selects_another_state(const Format& format, const SalvageRequest& request) 
   return std::ranges::any_of(format.descriptor().other_readings, [&](const OtherReading& way) {
     return way.value.empty() && request.options.contains(std::string(way.option));
   });
+}
+
+bool shows_newer_data(const FillSurvey& survey) {
+  return (!survey.report && is_newer_data(survey.report.error())) ||
+         std::ranges::any_of(survey.faults, &Finding::is_newer);
 }
 
 // False if the store lists only what its source has skipped, which no copy has either.
@@ -111,6 +117,10 @@ Result<void> FilledStore::prepare(const SalvageRequest& request) {
   is_prepared_ = true;
   VARVE_TRY(find_requested_copies(request));
   VARVE_ASSIGN(survey_, survey_store(format_, store_, path_, surveying_));
+  // A fill would take such a unit for damage, and lay a copy's older bytes over it.
+  if (!outcome_.copies.empty() && shows_newer_data(survey_)) {
+    return refuse_newer_data(path_);
+  }
   outcome_.verdict = survey_.report ? survey_.report->verdict : Verdict::damaged;
   VARVE_TRY(fill_from_all(request.options.contains(k_fill_unproven_option) ? Accept::unproven
                                                                            : Accept::proven));

@@ -3,9 +3,11 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <optional>
 
 #include "base/assert.hpp"
 #include "engine/fill/fill_rules.hpp"
+#include "engine/function_sink.hpp"
 #include "engine/other_reading.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
@@ -44,15 +46,24 @@ Result<FillSurvey> survey_store(const Format& format, io::FileSystem& files,
   VARVE_ASSERT(request.target.empty());
   FillSurvey out;
   FindingList found;
-  out.report = format.salvage(files, path, request, found);
+  std::optional<Finding> newer;  // the list may be full before it
+  FindingTap tap(&found, [&newer](const Finding& one) {
+    if (one.is_newer && !newer) {
+      newer = one;
+    }
+  });
+  out.report = format.salvage(files, path, request, tap);
   if (!out.report && stops_the_fill(out.report.error())) {
     return std::unexpected(out.report.error());
   }
   out.findings = found.findings();
   // `verify` also looks at files that a salvage only copies.
-  const auto checked = fill_rules_of(format).check_quickly(format, files, path, request, found);
+  const auto checked = fill_rules_of(format).check_quickly(format, files, path, request, tap);
   if (!checked && stops_the_fill(checked.error())) {
     return std::unexpected(checked.error());
+  }
+  if (newer && found.truncated()) {
+    found.findings().push_back(*newer);
   }
   for (const Finding& finding : found.findings()) {
     if (finding.severity != Severity::note) {

@@ -26,6 +26,7 @@
 #include "io/small_file.hpp"
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
+#include "model/newer_data.hpp"
 
 namespace varve::model {
 
@@ -314,6 +315,9 @@ Result<HeldStore> HeldStore::take(const Format& format, io::FileSystem& files,
 
 Result<void> HeldStore::check(const SalvageTrial& trial) const {
   const SalvageFaults& faults = trial.faults;
+  if (faults.has_newer_data) {
+    return refuse_newer_data(path_);
+  }
   if (trial.source->is_copied_exactly()) {
     return {};
   }

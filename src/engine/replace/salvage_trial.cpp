@@ -15,6 +15,7 @@ namespace varve::model {
 void SalvageFaults::add(const Finding& finding) {
   const FormatDescriptor& format = format_->descriptor();
   reading.add(finding);
+  has_newer_data = has_newer_data || finding.is_newer;
   hides_records = hides_records || model::hides_records(finding);
   if (finding.severity != Severity::note) {
     files.insert(finding.file);

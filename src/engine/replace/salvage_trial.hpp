@@ -34,6 +34,7 @@ class SalvageFaults {
   // The codes of the faults beyond salvage that concern a side file of the role `intent`, by file.
   std::map<std::string, std::string> damaged_settings;
   bool drops_settings = false;
+  bool has_newer_data = false;  // see Finding::is_newer
 
  private:
   const Format* format_;

@@ -20,8 +20,8 @@
 #include "io/publish.hpp"
 #include "io/read_meter.hpp"
 #include "model/consequences.hpp"
-#include "model/lost_records.hpp"
 #include "store/backup/backup_directory.hpp"
+#include "store/backup/backup_verdict.hpp"
 #include "store/backup/series_pruning.hpp"
 
 namespace varve::store {
@@ -29,6 +29,8 @@ namespace varve::store {
 namespace {
 
 constexpr const char* k_unverified_reason = "backup-unverified";
+constexpr std::string_view k_newer_text =
+    "This backup is intact, but has data that the Varve which made it does not understand.\n";
 
 class SeriesBackup {
  public:
@@ -182,8 +184,12 @@ class SeriesBackup {
     SparedParts parts(
         run_.format, run_.files, run_.open_options(),
         io::join(run_.place_of(name_), io::split_path(store_path(run_.files, staged)).name));
-    Result<void> verified =
-        verify(staged, [&parts](const Finding& one) { parts.see_finding(one); });
+    BackupVerdict verdict(run_.format);
+    model::FindingTap findings(&verdict, [&parts](const Finding& one) { parts.see_finding(one); });
+    Result<void> verified = verify(staged, findings, verdict);
+    if (verified) {
+      VARVE_TRY(mark_if_newer(staged, verdict));
+    }
     const std::string name = verified ? name_ : name_ + std::string(model::k_unverified_suffix);
     VARVE_ASSIGN(const bool is_published, publish(*folder, name));
     if (!is_published) {
@@ -239,8 +245,9 @@ class SeriesBackup {
   }
 
   // Fails with the reason k_unverified_reason if the backup at `place` is not a good one.
-  Result<void> verify(const std::string& place,
-                      const std::function<void(const Finding&)>& see) const {
+  // `findings` is `verdict`, or passes its findings on to it.
+  Result<void> verify(const std::string& place, FindingSink& findings,
+                      const BackupVerdict& verdict) const {
     // A queue's jobs, a document's value and the places of a log's consumers take a further pass.
     const bool is_read_again = !run_.format.descriptor().repair.lists_gaps;
     model::HashingFiles hashing(run_.files.anchored(),
@@ -249,14 +256,21 @@ class SeriesBackup {
                                             run_.open_options()));
     VerifyRequest whole;
     whole.threads = run_.request.threads;
-    FindingList findings;
-    model::FindingTap tap(&findings, see);
-    VARVE_ASSIGN(const VerifyReport report, view->verify(whole, tap));
-    if (is_good_backup(report.verdict, findings)) {
+    VARVE_ASSIGN(const VerifyReport report, view->verify(whole, findings));
+    if (verdict.is_good(report.verdict)) {
       return {};
     }
     return fail(report.verdict == Verdict::unknown ? ErrorCode::unsupported : ErrorCode::damaged,
                 k_unverified_reason, {}, place);
+  }
+
+  // Comes before the backup gets its name, since pruning counts one without the note as understood.
+  Result<void> mark_if_newer(const std::string& place, const BackupVerdict& verdict) const {
+    if (!verdict.has_newer_data()) {
+      return {};
+    }
+    VARVE_ASSIGN(const auto top, run_.files.open_directory(place));
+    return write_backup_note(*top, k_newer_name, k_newer_text);
   }
 
   // `error` is that of the verification of `staged`, which has since moved to `place`.
@@ -323,16 +337,15 @@ class SeriesBackup {
     bool is_sign = true;
     for (SeriesEntry& entry : run_.earlier | std::views::reverse) {
       if (!entry.verified && is_sign) {
-        bool was_written_to = false;
-        const auto see = [&](const Finding& one) {
-          was_written_to = was_written_to || one.code == "catalogue-outdated";
-        };
+        const std::string place = run_.place_of(entry.name);
+        BackupVerdict verdict(run_.format);
         const std::string name =
             entry.name.substr(0, entry.name.size() - model::k_unverified_suffix.size());
         // After any failure it stays unverified, which is the safe outcome.
         entry.verified =
-            verify(run_.place_of(entry.name), see) && !was_written_to &&
-            (run_.request.dry_run || run_.home->rename_no_replace(entry.name, *run_.home, name));
+            verify(place, verdict, verdict) && !verdict.was_written_to() &&
+            (run_.request.dry_run || (mark_if_newer(place, verdict) &&
+                                      run_.home->rename_no_replace(entry.name, *run_.home, name)));
         if (entry.verified && !run_.request.dry_run) {
           entry.name = name;
         }
@@ -412,11 +425,6 @@ bool has_unaccepted_loss(io::FileSystem& files, const SeriesEntry& older,
   return !then || !now ||
          model::changes_between(then->history, now->history).cause !=
              model::Changes::Cause::accepted;
-}
-
-bool is_good_backup(Verdict verdict, const FindingList& findings) {
-  return (verdict == Verdict::clean || verdict == Verdict::torn) &&
-         std::ranges::none_of(findings.findings(), model::shows_lost_records);
 }
 
 Result<WriteReport> backup_into(const Format& format, io::FileSystem& files,

@@ -30,6 +30,8 @@ namespace varve::store {
 inline constexpr std::string_view k_hold_name = "varve-keep";
 inline constexpr std::string_view k_accepted_name = "varve-accepted";  // the loss of a held one
 inline constexpr std::string_view k_checked_name = "varve-checked";    // only its age keeps it
+// The note of step 3 in a backup that has data of a later release.
+inline constexpr std::string_view k_newer_name = "varve-newer";
 
 struct SeriesEntry {
   std::string name;
@@ -52,10 +54,6 @@ Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::s
 // Whether `older` is kept for a loss that nobody had accepted or made good when the backup at
 // `later`, in the same directory, was made.
 bool has_unaccepted_loss(io::FileSystem& files, const SeriesEntry& older, const std::string& later);
-
-// Whether a backup with this result of `verify` counts as verified. A torn end is what a crash
-// leaves of a store, and no fault of its backup, unless durable records are known to be missing.
-bool is_good_backup(Verdict verdict, const FindingList& findings);
 
 struct BackupSeries {
   std::string directory;                         // created if its parent exists

@@ -9,6 +9,7 @@
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
 #include "model/gap_list.hpp"
+#include "store/backup/backup_verdict.hpp"
 
 namespace varve::store {
 
@@ -330,8 +331,13 @@ class CopyComparison {
     request.max_memory_bytes = pair_.options.max_memory_bytes;
     request.columns = {view.schema(Face::log).fields.front().name};
     model::FunctionSink sink([](const Batch&) { return true; });
-    FindingList findings(0);
-    return view.scan(request, sink, findings);
+    BackupVerdict verdict(format_);
+    VARVE_ASSIGN(ScanSummary read, view.scan(request, sink, verdict));
+    // Both copies then count the rows that this build can read.
+    if (read.verdict == Verdict::unknown && verdict.is_good(read.verdict)) {
+      read.verdict = Verdict::clean;
+    }
+    return read;
   }
 
   std::unexpected<Error> unreadable() const {
@@ -348,6 +354,21 @@ class CopyComparison {
 
 }  // namespace
 
+std::optional<OpenOptions> with_lone_key(const Format& format, io::FileSystem& files,
+                                         const std::string& one, const std::string& other,
+                                         OpenOptions options) {
+  const model::OutsideKey& key = format.descriptor().outside_key;
+  if (key.file.empty() || options.options.contains(std::string(key.option))) {
+    return std::nullopt;
+  }
+  const bool is_in_one = files.identity_of(io::join(one, key.file)).has_value();
+  if (is_in_one == files.identity_of(io::join(other, key.file)).has_value()) {
+    return std::nullopt;
+  }
+  options.options.emplace(key.option, io::join(is_in_one ? one : other, key.file));
+  return options;
+}
+
 Result<Succession> compare_copies(const Format& format, io::FileSystem& files,
                                   const std::string& earlier, const std::string& later,
                                   const OpenOptions& options, CopyOccasion occasion) {
@@ -356,9 +377,19 @@ Result<Succession> compare_copies(const Format& format, io::FileSystem& files,
   const Json* const tenants = info.detail.find("tenants");
   if (tenants == nullptr || tenants->as_array() == nullptr) {
     VARVE_ASSIGN(const auto after, format.open(files, later, options));
-    return CopyComparison(format, {files, options, earlier, later, {}, {}, occasion.replaced},
-                          *before, *after, occasion.before_removal)
-        .run();
+    auto found = CopyComparison(format, {files, options, earlier, later, {}, {}, occasion.replaced},
+                                *before, *after, occasion.before_removal)
+                     .run();
+    // A record that only one of the two can decrypt looks like another record.
+    const auto keyed = found == Succession::lost
+                           ? with_lone_key(format, files, earlier, later, options)
+                           : std::nullopt;
+    if (!keyed) {
+      return found;
+    }
+    auto decrypted = compare_copies(format, files, earlier, later, *keyed, occasion);
+    const bool is_other_key = !decrypted && decrypted.error().code == ErrorCode::invalid_argument;
+    return is_other_key ? found : decrypted;
   }
   Succession worst = Succession::contained;
   for (const Json& tenant : *tenants->as_array()) {

@@ -12,6 +12,7 @@
 // A server's data directory is compared tenant by tenant.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "engine/backup/succession.hpp"
@@ -33,5 +34,10 @@ Result<model::Succession> compare_copies(const Format& format, io::FileSystem& f
 Result<bool> lacks_only_closed_gaps(const Format& format, io::FileSystem& files,
                                     const std::string& earlier, const std::string& later,
                                     const OpenOptions& options);
+
+// The options that read both stores with the key that only one of them has, if that is so.
+std::optional<OpenOptions> with_lone_key(const Format& format, io::FileSystem& files,
+                                         const std::string& one, const std::string& other,
+                                         OpenOptions options);
 
 }  // namespace varve::store

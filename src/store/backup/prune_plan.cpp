@@ -27,11 +27,17 @@ BackupFate fate_of(const BackupFacts& facts, bool is_due) {
   if (facts.succession != contained && (replaced || facts.held)) {
     return BackupFate::before_replacement;
   }
+  if (!facts.lost_key.empty()) {
+    return BackupFate::last_key;
+  }
   if (!facts.intact_part.empty()) {
     return BackupFate::last_intact;
   }
   if (!is_due) {
     return BackupFate::recent;
+  }
+  if (facts.is_last_understood) {
+    return BackupFate::last_understood;
   }
   return facts.is_daily ? BackupFate::daily : BackupFate::remove;
 }
@@ -73,7 +79,8 @@ bool is_superseded(BackupFacts facts) {
     facts.use = BackupFacts::Use::unused;
   }
   const BackupFate fate = fate_of(facts, true);
-  return fate == BackupFate::remove || fate == BackupFate::daily;
+  return fate == BackupFate::remove || fate == BackupFate::daily ||
+         fate == BackupFate::last_understood;
 }
 
 std::vector<std::size_t> surplus_unverified(std::span<const BackupFacts> backups,

@@ -30,6 +30,9 @@ struct BackupFacts {
   // A part of the store that it is the last to have intact, such as a consumer's place.
   std::string intact_part = {};
   bool part_is_missing = false;  // from the store, which `verify` cannot show
+  std::string lost_key = {};     // a key file that the store lacks, and that it is the last to have
+  // It is the newest verified backup that has no data of a later release, and later ones have some.
+  bool is_last_understood = false;
 
   std::int64_t day = 0;   // on which it was made, in UTC
   bool is_daily = false;  // see mark_daily()
@@ -39,9 +42,11 @@ enum class BackupFate : std::uint8_t {
   recent,              // one of the newest, and nothing is wrong
   remove,              // due, and later backups have all that was not removed on purpose
   daily,               // as `remove`, but it is the last of its day
+  last_understood,     // as `remove`, but see BackupFacts::is_last_understood
   in_use,              // due, but see BackupFacts::use
   unchecked,           // a check has failed, or was not made
   last_intact,         // see BackupFacts::intact_part
+  last_key,            // see BackupFacts::lost_key
   last_copy,           // it has records that the store has lost
   before_replacement,  // it may have such records
 };

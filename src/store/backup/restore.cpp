@@ -26,6 +26,7 @@
 #include "model/effect.hpp"
 #include "model/job_queue_format.hpp"
 #include "store/backup/backup_directory.hpp"
+#include "store/backup/backup_verdict.hpp"
 #include "store/backup/restore_places.hpp"
 #include "store/backup/restored_access.hpp"
 #include "store/backup/store_backups.hpp"
@@ -37,9 +38,10 @@ namespace {
 
 enum class Health : std::uint8_t { sound, not_understood, damaged };
 
-// A torn tail and a reader's limit do not count, nor does a key, which may be kept elsewhere.
+// A torn tail, a reader's limit and newer data do not count, nor does a key, which may be kept
+// elsewhere.
 Health health_shown_by(const Finding& finding, std::string_view key_file) {
-  if (finding.severity != Severity::error || finding.verdict == Verdict::torn ||
+  if (finding.severity != Severity::error || finding.verdict == Verdict::torn || finding.is_newer ||
       finding.code.ends_with("limit") || (!key_file.empty() && finding.file.ends_with(key_file))) {
     return Health::sound;
   }
@@ -60,6 +62,7 @@ class Restorer {
     VARVE_TRY(compare_with_catalogue(source_.store, !request_.write.dry_run || is_salvaged()));
     VARVE_TRY(survey(source_.store));
     VARVE_TRY(check_records());
+    VARVE_TRY(check_for_newer_jobs());
     find_consequences();
     std::vector<model::StoreEvent> journal = new_journal();
     model::Replacement replacement{
@@ -308,6 +311,29 @@ class Restorer {
     return {};
   }
 
+  // This build cannot list the jobs of such a queue, and so cannot hold them.
+  Result<void> check_for_newer_jobs() {
+    if (source_.format->descriptor().job_queue == nullptr || is_salvaged()) {
+      return {};
+    }
+    const WriteRequest& write = request_.write;
+    VARVE_ASSIGN(has_newer_jobs_, find_newer_data(*source_.format, files_, source_.store,
+                                                  {write.threads, write.max_memory_bytes, {}}));
+    request_.carries_over = request_.carries_over && !has_newer_jobs_;
+    return {};
+  }
+
+  // The format has counted only the jobs that it can read, if any.
+  void state_unheld_jobs() {
+    std::erase_if(consequences_, [](const Consequence& one) {
+      return model::is_effect(one, "jobs_run_again") || model::is_effect(one, "jobs_may_run_again");
+    });
+    consequences_.push_back(model::consequence_of(
+        "jobs_may_run_again", model::Bound::at_least, 0,
+        "the backup has data of a later release, so its jobs cannot be held, and any that has run "
+        "since will run again"));
+  }
+
   bool has_index(const std::string& store) const {
     const model::FormatDescriptor& format = source_.format->descriptor();
     const auto root = files_.open_directory(store);
@@ -325,6 +351,9 @@ class Restorer {
       consequences_ = model::restore_consequences(*source_.format, files_, source_.store,
                                                   guard_ != nullptr ? request_.target : "",
                                                   request_.carries_over);
+    }
+    if (has_newer_jobs_) {
+      state_unheld_jobs();
     }
     if (guard_ != nullptr) {
       intent_ = model::intent_changes(*source_.format, files_, source_.store, request_.target);
@@ -459,6 +488,7 @@ class Restorer {
   model::TreeSurvey survey_;
   std::set<std::string> listed_;  // the paths in the catalogue
   std::uint64_t bytes_ = 0;
+  bool has_newer_jobs_ = false;  // the backup is of a queue with data of a later release
 };
 
 }  // namespace

@@ -17,9 +17,11 @@
 #include "io/small_file.hpp"
 #include "model/cursor.hpp"
 #include "model/extra_columns.hpp"
+#include "model/newer_data.hpp"
 #include "model/repair_advice.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/compare_copies.hpp"
+#include "store/backup/opaque_copies.hpp"
 
 namespace varve::store {
 
@@ -58,6 +60,9 @@ class SeriesPruning {
     if (std::ranges::any_of(run_.earlier,
                             [this](const SeriesEntry& one) { return is_gone(one.name); })) {
       return out;
+    }
+    if (std::string warning = newer_data_warning(); !warning.empty()) {
+      out.warnings.push_back(std::move(warning));
     }
     bool may_remove = true;
     // Every hold is durable before a backup goes that was the evidence for it.
@@ -145,6 +150,49 @@ class SeriesPruning {
     return !found && found.error().system_errno == ENOENT;
   }
 
+  // Whether the backup at `place` has data of a later release. A store has no such note, so its
+  // last verified backup answers for it.
+  Result<bool> has_newer_data(const std::string& place) const {
+    if (place == run_.path) {
+      const auto last = std::ranges::find(run_.earlier, true, &SeriesEntry::verified);
+      return last != run_.earlier.end() ? has_newer_data(place_of(last->name)) : false;
+    }
+    const auto note = run_.files.identity_of(io::join(place, k_newer_name));
+    if (!note && note.error().system_errno != ENOENT) {
+      return std::unexpected(note.error());
+    }
+    return note.has_value();
+  }
+
+  // After a failed call, the backup may be that one, and so may an older one.
+  void mark_last_understood() {
+    if (has_newer_data(newest_) == false) {
+      return;
+    }
+    for (std::size_t i = 0; i < facts_.size(); ++i) {
+      if (facts_[i].verified) {
+        const Result<bool> is_newer = has_newer_data(place_of(run_.earlier[i].name));
+        facts_[i].is_last_understood = is_newer != true;
+        if (is_newer == false) {
+          return;
+        }
+      }
+    }
+  }
+
+  // Only the first such backup gives it, since cron would mail it every few minutes.
+  std::string newer_data_warning() const {
+    const auto last = std::ranges::find(facts_, true, &BackupFacts::verified);
+    const bool has_last = last != facts_.end();
+    if (has_newer_data(newest_) != true || (has_last && !last->is_last_understood)) {
+      return {};
+    }
+    return base::format(
+        "the backup is intact, but has data of a later release, so to read or repair the store, "
+        "{}{}",
+        model::k_newer_data_advice, has_last ? "; the last backup without such data stays" : "");
+  }
+
   // By the new catalogue, since a copy can span midnight.
   std::int64_t today() const {
     const auto catalogue = model::read_catalogue(run_.files, newest_);
@@ -177,7 +225,8 @@ class SeriesPruning {
     if (std::ranges::any_of(entries, [&](const io::DirectoryEntry& entry) {
           return entry.name != catalogue->store && entry.name != model::k_backup_catalogue_name &&
                  entry.name != "SHA256SUMS" && entry.name != k_hold_name &&
-                 entry.name != k_accepted_name && entry.name != k_checked_name;
+                 entry.name != k_accepted_name && entry.name != k_checked_name &&
+                 entry.name != k_newer_name;
         })) {
       return has_other_files;
     }
@@ -290,6 +339,12 @@ class SeriesPruning {
         found = model::Succession::undecided;
       }
     }
+    VARVE_ASSIGN(const bool was_newer, has_newer_data(place_of(entry.name)));
+    VARVE_ASSIGN(const bool is_newer, has_newer_data(later));
+    if (facts.verified && (was_newer || is_newer)) {
+      found = compare_opaque_copies(run_.format, run_.files, copy_in(entry.name),
+                                    store_path(run_.files, later), std::move(found));
+    }
     VARVE_ASSIGN(facts.succession, std::move(found));
     // No writer can have made the later file from this one if it existed at that time.
     if (facts.succession == model::Succession::rewritten &&
@@ -328,7 +383,7 @@ class SeriesPruning {
       return {};
     }
     const bool is_checked = has_successor && was_checked(name);
-    if (is_checked && (facts.is_daily || !is_due)) {
+    if (is_checked && (facts.is_daily || facts.is_last_understood || !is_due)) {
       facts.use = BackupFacts::Use::unused;  // until it is to be removed
     } else if (before_removal) {
       VARVE_ASSIGN(facts.use, use_of(name, is_checked || is_continued(index, successor_of(index))));
@@ -350,6 +405,7 @@ class SeriesPruning {
   // Each backup is compared with the next verified one when that is new, and again once there are
   // `keep_last` newer ones.
   std::vector<BackupFate> survey(std::optional<std::uint64_t> keep_last, SparedParts& parts) {
+    mark_last_understood();
     const std::size_t due = first_due(facts_, keep_last);
     // Of the earlier ones that are newer than the one at hand.
     std::vector<std::string> verified;
@@ -408,13 +464,10 @@ class SeriesPruning {
   Result<void> set_note(const std::string& name, std::string_view note,
                         std::string_view text) const {
     VARVE_ASSIGN(const auto top, run_.home->open_directory(name));
-    if (text.empty()) {
-      VARVE_TRY(top->remove_file(note));
-    } else {
-      VARVE_ASSIGN(const auto file, top->open_file(note, io::OpenMode::create));
-      VARVE_TRY(file->write_at(base::as_bytes(text), 0));
-      VARVE_TRY(file->sync());
+    if (!text.empty()) {
+      return write_backup_note(*top, note, text);
     }
+    VARVE_TRY(top->remove_file(note));
     return top->sync();
   }
 
@@ -426,7 +479,8 @@ class SeriesPruning {
       return true;
     }
     // Across the backups that are removed meanwhile, a move would look like a loss.
-    return run_.series.keep_daily && surveyed_[index].is_compared && is_superseded(facts_[index]);
+    return (run_.series.keep_daily || facts_[index].is_last_understood) &&
+           surveyed_[index].is_compared && is_superseded(facts_[index]);
   }
 
   Result<void> update_notes(std::size_t index, BackupFate fate, bool is_accepted) const {
@@ -479,6 +533,11 @@ class SeriesPruning {
                           " --backups " + base::shell_word(run_.series.directory) +
                           "` puts that back, or delete this backup"
                     : "; see `varve verify " + base::shell_word(run_.path) + '`');
+      case BackupFate::last_key:
+        return "it has the key " + facts.lost_key + ", which the store now lacks; `" +
+               model::repair_command(run_.path) + " --backups " +
+               base::shell_word(run_.series.directory) +
+               "` puts that back, or delete this backup if the key is kept elsewhere";
       case BackupFate::last_copy:
         return "it has records that the store has lost since; rename it to keep it for good, or "
                "delete it";
@@ -505,6 +564,13 @@ std::string SeriesRun::place_of(const std::string& name) const {
 
 OpenOptions SeriesRun::open_options() const {
   return {request.threads, request.max_memory_bytes, request.options};
+}
+
+Result<void> write_backup_note(io::Directory& top, std::string_view note, std::string_view text) {
+  VARVE_ASSIGN(const auto file, top.open_file(note, io::OpenMode::create));
+  VARVE_TRY(file->write_at(base::as_bytes(text), 0));
+  VARVE_TRY(file->sync());
+  return top.sync();
 }
 
 Result<Pruned> prune_series(const SeriesRun& run, const std::string& newest, SparedParts& parts) {

@@ -34,6 +34,9 @@ struct Pruned {
   std::vector<std::string> warnings;  // why others are kept
 };
 
+// Durably adds one of the notes of backup_series.hpp to the backup in `top`.
+Result<void> write_backup_note(io::Directory& top, std::string_view note, std::string_view text);
+
 // After a new backup has verified. `newest` is its path, or the store's in a dry run, and `parts`
 // was made for that copy.
 Result<Pruned> prune_series(const SeriesRun& run, const std::string& newest, SparedParts& parts);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/backup/spared_parts.hpp"
 
+#include <cerrno>
 #include <optional>
 #include <utility>
 
@@ -9,6 +10,7 @@
 #include "engine/function_sink.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
+#include "model/entries.hpp"
 #include "model/gap_list.hpp"
 #include "model/lost_records.hpp"
 #include "store/backup/backup_directory.hpp"
@@ -99,7 +101,35 @@ Result<bool> SparedParts::is_lost(const std::string& file, const std::string& co
   return false;
 }
 
+// A store that has lost its key verifies like one whose key is kept elsewhere.
+Result<void> SparedParts::find_lost_key(const std::string& copy, BackupFacts& facts) {
+  const model::FormatDescriptor& rules = format_.descriptor();
+  if (rules.outside_key.file.empty()) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto root, files_.open_directory(copy));
+  VARVE_ASSIGN(const auto entries, model::list_store_entries(*root, rules.entries));
+  for (const model::StoreEntry& entry : entries) {
+    if (io::split_path(entry.path).name != rules.outside_key.file ||
+        model::kind_of(rules.entries, entry.path) != model::EntryKind::metadata ||
+        spared_keys_.contains(entry.path)) {
+      continue;
+    }
+    const auto present = files_.identity_of(io::join(newest_, entry.path));
+    if (present || present.error().system_errno != ENOENT) {
+      VARVE_TRY(present);
+      continue;
+    }
+    facts.lost_key = entry.path;
+    if (facts.verified) {  // otherwise the key itself may be what is damaged
+      spared_keys_.insert(entry.path);
+    }
+  }
+  return {};
+}
+
 Result<void> SparedParts::add_older(const std::string& copy, BackupFacts& facts) {
+  VARVE_TRY(find_lost_key(copy, facts));
   if (!surveyed_) {
     surveyed_ = survey_newest();
   }

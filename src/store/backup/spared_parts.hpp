@@ -24,7 +24,8 @@ class SparedParts {
   void see_finding(const Finding& finding);
   void end_verification() { is_newest_verified_ = true; }
 
-  // Takes the path of the next older copy, and sets `intact_part` if that copy has to stay.
+  // Takes the path of the next older copy, and sets `intact_part` or `lost_key` if that copy has to
+  // stay.
   Result<void> add_older(const std::string& copy, BackupFacts& facts);
 
  private:
@@ -33,6 +34,7 @@ class SparedParts {
   void add_damaged_parts(const Finding& finding, Parts& parts) const;
   Result<Parts> damaged_parts(const std::string& copy) const;
   Result<void> survey_newest();
+  Result<void> find_lost_key(const std::string& copy, BackupFacts& facts);
   // Of a side file that `copy` has, and that is absent or empty in the newest copy.
   Result<bool> is_lost(const std::string& file, const std::string& copy) const;
 
@@ -42,11 +44,12 @@ class SparedParts {
   std::string newest_;
   bool is_newest_verified_ = false;
   std::optional<Result<void>> surveyed_;
-  model::LostIntent lost_intent_;  // until a verified copy has shown such a loss
-  Parts wanted_;                   // no verified copy so far has them intact
-  std::set<std::string> missing_;  // those of them that `newest` lacks without a warning
-  std::set<std::string> known_;    // the side files that `newest` has, or that were wanted
-  std::set<std::string> emptied_;  // those that it has, but without content
+  model::LostIntent lost_intent_;      // until a verified copy has shown such a loss
+  Parts wanted_;                       // no verified copy so far has them intact
+  std::set<std::string> missing_;      // those of them that `newest` lacks without a warning
+  std::set<std::string> known_;        // the side files that `newest` has, or that were wanted
+  std::set<std::string> emptied_;      // those that it has, but without content
+  std::set<std::string> spared_keys_;  // that it lacks, and that a verified copy has
 };
 
 }  // namespace varve::store

@@ -70,22 +70,6 @@ Result<model::Kinship> kinship_by_format(const Format& format, io::FileSystem& f
   return backwards == contained ? model::Kinship::ahead : model::Kinship::unknown;
 }
 
-// The options that read both stores with the key that only one of them has, if that is so.
-std::optional<OpenOptions> with_lone_key(const Format& format, io::FileSystem& files,
-                                         const std::string& one, const std::string& other,
-                                         OpenOptions options) {
-  const model::OutsideKey& key = format.descriptor().outside_key;
-  if (key.file.empty() || options.options.contains(std::string(key.option))) {
-    return std::nullopt;
-  }
-  const bool is_in_one = files.identity_of(io::join(one, key.file)).has_value();
-  if (is_in_one == files.identity_of(io::join(other, key.file)).has_value()) {
-    return std::nullopt;
-  }
-  options.options.emplace(key.option, io::join(is_in_one ? one : other, key.file));
-  return options;
-}
-
 }  // namespace
 
 bool SeenFiles::coexisted_with(const SeenFiles& other) const {

@@ -348,7 +348,8 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
     const StoreCondition saved =
         examine_store(store.format, store.files, backup.path, store.open, true)
             .value_or(StoreCondition{Verdict::damaged});
-    plan.has_backup_faults = saved.verdict != Verdict::clean || !saved.warnings.empty();
+    plan.has_backup_faults =
+        !saved.has_newer_data && (saved.verdict != Verdict::clean || !saved.warnings.empty());
     plan.warnings = saved.warnings;
     std::erase_if(plan.warnings, [&store](const Finding& one) {  // see prepare_for_writer()
       return model::kind_of(store.format.descriptor().entries, one.file) == model::EntryKind::lock;

@@ -9,6 +9,9 @@ namespace {
 
 // The first case that applies decides.
 Refusal refusal_for(const Situation& now) {
+  if (now.has_newer_data) {
+    return Refusal::newer_data;
+  }
   if (now.verdict == Verdict::unknown) {
     return Refusal::unknown_verdict;
   }

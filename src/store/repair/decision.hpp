@@ -30,10 +30,12 @@ struct Situation {
 
   bool has_lost_consumers = false;
   bool has_lost_places = false;
+  bool has_newer_data = false;  // whatever the verdict; see Finding::is_newer
 };
 
 enum class Refusal : std::uint8_t {
   none,
+  newer_data,
   unknown_verdict,
   foreign_backups,
   replaced,  // only the operator knows which of the two is wanted, as also in the next case

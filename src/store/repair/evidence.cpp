@@ -16,7 +16,9 @@
 #include "engine/other_reading.hpp"
 #include "model/descriptor.hpp"
 #include "model/effect.hpp"
+#include "model/newer_data.hpp"
 #include "store/backup/backup_directory.hpp"
+#include "store/backup/backup_verdict.hpp"
 #include "store/repair/backup_warnings.hpp"
 #include "store/repair/candidate_search.hpp"
 #include "store/repair/joined_jobs.hpp"
@@ -85,6 +87,10 @@ class Gatherer {
     } else {
       VARVE_TRY(list_backups(unreadable));
       VARVE_TRY(find_candidate());
+      VARVE_TRY(look_for_newer_data());
+    }
+    if (now_.has_newer_data) {
+      return {};
     }
     now_.method = plan_.report.method;
     compare_with_replaced_store();
@@ -144,7 +150,7 @@ class Gatherer {
       VARVE_ASSIGN(first, first_trial());
     }
     now_.verdict = first ? first->report.verdict : Verdict::damaged;
-    if (now_.verdict == Verdict::unknown) {
+    if (now_.verdict == Verdict::unknown || now_.has_newer_data) {
       return {};
     }
     const bool looks_clean = first && is_clean_by_itself(*first);
@@ -176,6 +182,19 @@ class Gatherer {
     return plan_for_damage(store_, ways, out_);
   }
 
+  // A salvage reports such data by itself, unless damage has stopped it or lies outside the log. So
+  // the store is verified before a backup takes its place, or a refusal advises that.
+  Result<void> look_for_newer_data() {
+    const RepairMethod method = plan_.report.method;
+    const bool is_refused = method == RepairMethod::none && now_.verdict != Verdict::clean;
+    if (!now_.has_newer_data && !store_.is_gone() &&
+        (method == RepairMethod::restore || is_refused)) {
+      VARVE_ASSIGN(now_.has_newer_data,
+                   find_newer_data(store_.format, store_.files, store_.path, store_.open));
+    }
+    return {};
+  }
+
   // A store that has backups of its own does without those of each doubtful path that gave it no
   // proven byte. Returns whether any were dropped.
   bool drop_doubtful_backups(const std::optional<model::SalvageTrial>& trial) {
@@ -202,7 +221,7 @@ class Gatherer {
     return dropped != 0;
   }
 
-  // Unset if the store is too broken for a salvage.
+  // Unset if the store is too broken for a salvage, or has newer data.
   Result<std::optional<model::SalvageTrial>> first_trial() {
     if (!store_.held) {
       return std::nullopt;
@@ -212,6 +231,11 @@ class Gatherer {
         model::SalvageSource::open(store_.format, store_.files, store_.path, salvage_);
     auto trial = source ? model::try_salvage(store_.format, *source, salvage_, nullptr)
                         : std::unexpected(source.error());
+    now_.has_newer_data =
+        trial ? trial->faults.has_newer_data : model::is_newer_data(trial.error());
+    if (now_.has_newer_data) {
+      return std::nullopt;
+    }
     const auto is_to_blame = [&](const StoreBackup& backup) {
       return trial.error().path.starts_with(backup.path);
     };
@@ -282,7 +306,8 @@ class Gatherer {
     VARVE_ASSIGN(StoreCondition found,
                  examine_store(store_.format, store_.files, store_.path, store_.open, false));
     now_.verdict = found.verdict;
-    if (found.verdict == Verdict::unknown) {
+    now_.has_newer_data = found.has_newer_data;
+    if (found.verdict == Verdict::unknown || found.has_newer_data) {
       return {};
     }
     if (found.verdict == Verdict::torn && store_.held && store_.held->guard().is_recoverable() &&

@@ -16,6 +16,7 @@
 #include "model/descriptor.hpp"
 #include "model/effect.hpp"
 #include "model/lost_consumer.hpp"
+#include "model/newer_data.hpp"
 #include "store/backup/compare_copies.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/store_condition.hpp"
@@ -270,7 +271,13 @@ Result<void> check_result(const RepairSubject& store, RepairReport& report) {
     found.error().message.insert(0, "the store was repaired, but could not be checked: ");
   }
   VARVE_TRY(found);
-  if (found->verdict != Verdict::clean &&
+  if (found->has_newer_data) {  // from the backup that was restored
+    report.consequences.push_back(model::consequence_of(
+        "follow_up", Bound::exact, 1,
+        "the store has data of a later release; " + std::string(model::k_newer_data_advice)));
+  }
+  const bool is_only_newer = found->has_newer_data && !found->first_error;
+  if (found->verdict != Verdict::clean && !is_only_newer &&
       !model::has_effect(report.consequences, "fault_remains")) {
     report.consequences.push_back(model::consequence_of(
         "fault_remains", Bound::exact, 1,

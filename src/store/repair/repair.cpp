@@ -19,6 +19,7 @@
 #include "model/consequences.hpp"
 #include "model/effect.hpp"
 #include "model/missing_product.hpp"
+#include "model/newer_data.hpp"
 #include "store/backup/restore_places.hpp"
 #include "store/open.hpp"
 #include "store/repair/repair_backups.hpp"
@@ -183,7 +184,8 @@ Result<RepairReport> repair_next_tenant(std::span<const Format* const> formats,
       dry_run.backups.clear();
       plan = repair_store(formats, format, files, tenant, dry_run);
     }
-    if (!plan && plan.error().code == ErrorCode::damaged) {  // it must not block the others
+    // It must not block the others.
+    if (!plan && (plan.error().code == ErrorCode::damaged || model::is_newer_data(plan.error()))) {
       hopeless.push_back(plan.error());
       continue;
     }

@@ -12,6 +12,7 @@
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
 #include "model/effect.hpp"
+#include "model/newer_data.hpp"
 #include "store/repair/repair_ways.hpp"
 
 namespace varve::store {
@@ -36,7 +37,7 @@ Result<std::optional<model::SalvageTrial>> best_salvage_of_backup(const RepairSu
                model::required_reading(store.format, store.files, backup.path, request,
                                        first.faults.reading));
   if (required != nullptr || first.report.verdict == Verdict::unknown ||
-      is_clean_by_itself(first)) {
+      first.faults.has_newer_data || is_clean_by_itself(first)) {
     return std::nullopt;
   }
   RepairWays ways(store.format, store.files, backup.path, request, std::move(first),
@@ -60,7 +61,8 @@ Result<std::optional<model::SalvageTrial>> best_salvage_of_backup(const RepairSu
 Result<std::optional<SalvagedBackup>> salvage_backup(const RepairSubject& store,
                                                      const StoreBackup& backup) {
   auto best = best_salvage_of_backup(store, backup);
-  if (!best && (shows_broken_store(best.error()) || model::is_unreadable(best.error()))) {
+  if (!best && (shows_broken_store(best.error()) || model::is_unreadable(best.error()) ||
+                model::is_newer_data(best.error()))) {
     return std::nullopt;
   }
   VARVE_ASSIGN(auto trial, std::move(best));

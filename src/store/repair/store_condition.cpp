@@ -24,7 +24,9 @@ Result<StoreCondition> examine_store(const Format& format, io::FileSystem& files
   StoreCondition out;
   std::set<std::pair<std::string, std::string>> warned;
   model::FindingTap findings(nullptr, [&](const Finding& finding) {
-    if (finding.severity == Severity::error && !out.first_error) {
+    if (finding.is_newer) {
+      out.has_newer_data = true;
+    } else if (finding.severity == Severity::error && !out.first_error) {
       out.first_error = finding;
     } else if (finding.severity == Severity::warning &&
                warned.emplace(finding.code, finding.file).second) {

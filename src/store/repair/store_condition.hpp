@@ -14,8 +14,9 @@ namespace varve::store {
 // What a `verify` has found.
 struct StoreCondition {
   Verdict verdict = Verdict::clean;
-  std::optional<Finding> first_error = {};
-  std::vector<Finding> warnings = {};  // one for each code and file
+  std::optional<Finding> first_error = {};  // that is not about newer data
+  std::vector<Finding> warnings = {};       // one for each code and file
+  bool has_newer_data = false;              // see Finding::is_newer
 
   bool warns_of(const std::string& code) const;
 };

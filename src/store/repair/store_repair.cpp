@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "model/newer_data.hpp"
 #include "store/repair/backup_warnings.hpp"
 #include "store/repair/evidence.hpp"
 #include "store/repair/execute.hpp"
@@ -34,6 +35,8 @@ std::unexpected<Error> refuse(const RepairSubject& store, const Evidence& found,
     choice += ". But " + two_stores_warning(rival->path);
   }
   switch (refusal) {
+    case Refusal::newer_data:
+      return model::refuse_newer_data(store.name);
     case Refusal::unknown_verdict:
       return fail(ErrorCode::unsupported, "repair",
                   "the store is not repaired, because this build cannot determine whether it is "

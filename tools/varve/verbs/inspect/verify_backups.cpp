@@ -20,6 +20,7 @@
 #include "model/repair_advice.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/backup_series.hpp"
+#include "store/backup/backup_verdict.hpp"
 #include "store/backup/spared_parts.hpp"
 #include "store/open.hpp"
 #include "terminal/numbers.hpp"
@@ -112,17 +113,15 @@ Result<void> require_intact_backup(Session& session, const std::string& place) {
   VerifyRequest request;
   request.quick = session.has("quick");
   request.threads = target.threads;
-  FindingList findings;
+  store::BackupVerdict findings(*target.format);
   VARVE_ASSIGN(const VerifyReport report, view->verify(request, findings));
-  if (!store::is_good_backup(report.verdict, findings)) {
+  if (!findings.is_good(report.verdict)) {
     return fail(ErrorCode::damaged, "backup-unverified",
                 report.verdict <= Verdict::torn
                     ? "it lacks records"
                     : base::format("it is {}", to_text(report.verdict)));
   }
-  // Such a backup is a valid store, but a restore accepts no difference from the catalogue.
-  if (std::ranges::any_of(findings.findings(),
-                          [](const Finding& one) { return one.code == "catalogue-outdated"; })) {
+  if (findings.was_written_to()) {
     return fail(ErrorCode::damaged, "backup-unverified",
                 "a program has written to it, so it cannot be restored");
   }
@@ -154,8 +153,14 @@ std::vector<BackupProblem> lost_parts(io::FileSystem& files, const Target& targe
   for (const store::SeriesEntry& older : series.older) {
     store::BackupFacts facts{.verified = older.verified};
     const std::string backup = io::join(io::split_path(place).parent, older.name);
-    if (!parts.add_older(store::store_path(files, backup), facts) || !older.verified ||
-        older.held || facts.intact_part.empty()) {
+    const Result<void> compared = parts.add_older(store::store_path(files, backup), facts);
+    // No repair accepts the loss of a key.
+    if (!facts.lost_key.empty()) {
+      problems.push_back(
+          unexplained_loss(older, "has the key " + facts.lost_key + ", which the store now lacks",
+                           repair_command_for(files, place)));
+    }
+    if (!compared || !older.verified || older.held || facts.intact_part.empty()) {
       continue;
     }
     const auto changes = changes_between_backups(files, backup, place);

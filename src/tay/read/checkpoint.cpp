@@ -19,15 +19,14 @@ class CheckpointLoader {
   CheckpointLoader(const Snapshot& snapshot, const ExamineRequest& request,
                    const std::function<void(Refusal)>& refuse, Examination& out)
       : snapshot_(snapshot), request_(request), out_(out) {
-    faults_.warn = request.warned;
-    faults_.refuse = [this, &refuse](Refusal refusal) {
+    refuse_ = [this, &refuse](Refusal refusal) {
       complete_ = false;
       refuse(std::move(refusal));
     };
   }
 
   Result<bool> run(const IndexDescriptor& index) {
-    VARVE_ASSIGN(WalkedIndex walked, walk_index(snapshot_, index, faults_));
+    VARVE_ASSIGN(WalkedIndex walked, walk_index(snapshot_, index, refuse_));
     out_.index_files = std::move(walked.files);
     complete_ = complete_ && !walked.file_missing;
     count_index(index);
@@ -69,7 +68,7 @@ class CheckpointLoader {
       return root ? root->count : 0;
     };
     if (count(IndexTree::root) != count(IndexTree::work) + count(IndexTree::expiry)) {
-      faults_.refuse(
+      refuse_(
           epoch_refusal("index_counts", epoch_path(snapshot_.v2->current.epoch_id) + "/MANIFEST",
                         "the live and the ended jobs of the index do not add up to all its jobs"));
     }
@@ -83,8 +82,8 @@ class CheckpointLoader {
     const auto in_epoch = std::ranges::find(out_.segments, segment.id, &Segment::id);
     const auto listed = snapshot_.v2->index_files.find(source.path);
     if (own ? in_epoch == out_.segments.end() : listed == snapshot_.v2->index_files.end()) {
-      faults_.refuse(epoch_refusal("missing_index_file", source.path,
-                                   "the index refers to this file, which is missing"));
+      refuse_(epoch_refusal("missing_index_file", source.path,
+                            "the index refers to this file, which is missing"));
       return {};
     }
     bool matches = false;
@@ -107,7 +106,7 @@ class CheckpointLoader {
                         "the segment does not match the size and SHA-256 in the index");
       refusal.unit = "segment";
       refusal.length = segment.bytes;
-      faults_.refuse(std::move(refusal));
+      refuse_(std::move(refusal));
     }
     sources_.push_back(std::move(source));
     return {};
@@ -123,7 +122,7 @@ class CheckpointLoader {
     LogPassOptions options = reading_options(snapshot_, request_.budgets, request_.threads);
     options.from_start = options.has_highest = false;
     options.file_prefix.clear();
-    options.refused = faults_.refuse;
+    options.refused = refuse_;
     VARVE_ASSIGN(const LogPassResult walked, run_log_pass(*snapshot_.root, one, options));
     out_.totals.units += walked.totals.units;
     out_.totals.bytes += walked.totals.bytes;
@@ -266,7 +265,7 @@ class CheckpointLoader {
     refusal.length = record.bytes;
     refusal.sequence = record.sequence;
     refusal.unit = "record";
-    faults_.refuse(std::move(refusal));
+    refuse_(std::move(refusal));
   }
 
   void note_applied(SegmentPlace place) const {
@@ -278,7 +277,7 @@ class CheckpointLoader {
   const Snapshot& snapshot_;
   const ExamineRequest& request_;
   Examination& out_;
-  IndexFaults faults_;
+  IndexRefuse refuse_;
   std::vector<Source> sources_;
   Window window_;
   bool complete_ = true;

@@ -22,8 +22,8 @@ std::string index_path(const Id& epoch) {
 
 class IndexWalk {
  public:
-  IndexWalk(const Snapshot& snapshot, const IndexDescriptor& index, const IndexFaults& faults)
-      : snapshot_(snapshot), index_(index), faults_(faults) {}
+  IndexWalk(const Snapshot& snapshot, const IndexDescriptor& index, const IndexRefuse& refuse)
+      : snapshot_(snapshot), index_(index), refuse_(refuse) {}
 
   Result<WalkedIndex> run() {
     // The epoch's own file has a header even if it has no page.
@@ -31,7 +31,7 @@ class IndexWalk {
     for (std::size_t i = 0; i < index_.roots.size(); ++i) {
       if (const auto& root = index_.roots[i]) {
         ObjectBytes objects;
-        VARVE_TRY(visit(static_cast<IndexTree>(i), *root, objects));
+        VARVE_TRY(visit(static_cast<IndexTree>(i), *root, Id{}, objects));
       }
     }
     out_.file_missing = !missing_.empty();
@@ -48,8 +48,8 @@ class IndexWalk {
     const auto listed = snapshot_.v2->index_files.find(path);
     if (listed == snapshot_.v2->index_files.end()) {
       if (missing_.insert(path).second && !own) {  // the snapshot reports the epoch's own
-        faults_.refuse(epoch_refusal("missing_index_file", path,
-                                     "the index refers to this file, which is missing"));
+        refuse_(epoch_refusal("missing_index_file", path,
+                              "the index refers to this file, which is missing"));
       }
       return false;
     }
@@ -61,7 +61,7 @@ class IndexWalk {
       VARVE_ASSIGN(const std::size_t got, file_->read_at(header, 0));
       const auto format = decode_index_header(ByteSpan(header, got));
       if (!format || (own && *format != index_.format)) {
-        faults_.refuse(epoch_refusal("index_header", path, "the index's header is damaged"));
+        refuse_(epoch_refusal("index_header", path, "the index's header is damaged"));
       }
     }
     return true;
@@ -90,34 +90,40 @@ class IndexWalk {
       VARVE_TRY(read_exactly(*file_, page.offset, bytes));
     }
     if (!inside || base::sha256(bytes) != page.digest) {
-      faults_.refuse(page_refusal("index_page_digest", page,
-                                  "the page does not match the SHA-256 in its reference"));
+      refuse_(page_refusal("index_page_digest", page,
+                           "the page does not match the SHA-256 in its reference"));
       return false;
     }
     const IndexCheck check = decode_index_page(bytes, page, out);
     if (check == IndexCheck::newer) {
-      faults_.refuse(page_refusal("index_not_understood", page,
-                                  "the page has a version or key that this build does not know",
-                                  Verdict::unknown));
+      refuse_(page_refusal("index_not_understood", page,
+                           "the page has a version or key that this build does not know",
+                           Verdict::unknown));
     } else if (check == IndexCheck::invalid) {
-      faults_.refuse(page_refusal("invalid_index_page", page,
-                                  "the page breaks a format rule or contradicts its reference"));
+      refuse_(page_refusal("invalid_index_page", page,
+                           "the page breaks a format rule or contradicts its reference"));
     }
     return check == IndexCheck::valid;
   }
 
-  // Adds the subtree's objects to `above`. False if they are not all known.
-  Result<bool> visit(IndexTree tree, const PageReference& reference, ObjectBytes& above) {
+  // Adds the subtree's objects to `above`. False if they are not all known. A reference that is
+  // stored without an epoch has its parent's, and does not list that epoch's RECOVERY for its page.
+  Result<bool> visit(IndexTree tree, PageReference reference, const Id& parent_epoch,
+                     ObjectBytes& above) {
+    ObjectBytes objects;
+    if (reference.epoch) {
+      objects[index_object(*reference.epoch)] = 0;
+    }
+    const Id epoch = reference.epoch.value_or(parent_epoch);
+    reference.epoch = epoch;
     Bytes bytes;
     IndexPage page;
     VARVE_ASSIGN(bool known, read_page(tree, reference, bytes, page));
     if (!known) {
       return false;
     }
-    ObjectBytes objects{{index_object(reference.epoch.value_or(Id{})), 0}};
     for (PageReference& child : page.children) {
-      child.epoch = child.epoch ? child.epoch : reference.epoch;
-      VARVE_ASSIGN(const bool child_known, visit(tree, child, objects));
+      VARVE_ASSIGN(const bool child_known, visit(tree, std::move(child), epoch, objects));
       known = known && child_known;
     }
     const bool holds_records = tree != IndexTree::history && tree != IndexTree::stats;
@@ -125,9 +131,8 @@ class IndexWalk {
       if (entry.pointer && tree != IndexTree::stats) {
         add(tree, entry.key, *entry.pointer, objects);
       } else if (holds_records) {
-        faults_.refuse(page_refusal("index_not_understood", reference,
-                                    "an entry of the page does not point to a record",
-                                    Verdict::unknown));
+        refuse_(page_refusal("index_not_understood", reference,
+                             "an entry of the page does not point to a record", Verdict::unknown));
         return false;
       } else {
         known = known && tree == IndexTree::stats;
@@ -150,37 +155,34 @@ class IndexWalk {
   // The engine deletes the files that `objects` does not list.
   bool check_objects(const PageReference& reference, ObjectBytes objects) {
     if (reference.objects && !std::ranges::equal(*reference.objects, objects | std::views::keys)) {
-      faults_.refuse(page_refusal("index_objects", reference,
-                                  "the reference does not list the files that its pages name"));
+      refuse_(page_refusal("index_objects", reference,
+                           "the reference does not list the files that its pages name"));
       return false;
     }
     std::erase_if(objects, [](const auto& object) { return object.second == 0; });
-    if (reference.live_bytes && *reference.live_bytes != objects && faults_.warn &&
-        !std::exchange(warned_, true)) {
-      Finding finding = to_finding(page_refusal(
-          "index_live_bytes", reference, "the reference's totals differ from those of its pages"));
-      finding.severity = Severity::warning;
-      faults_.warn(finding);
+    if (reference.live_bytes && *reference.live_bytes != objects) {
+      refuse_(page_refusal("index_live_bytes", reference,
+                           "the reference's totals differ from those of its pages"));
+      return false;
     }
     return true;
   }
 
   const Snapshot& snapshot_;
   const IndexDescriptor& index_;
-  const IndexFaults& faults_;
+  const IndexRefuse& refuse_;
   WalkedIndex out_;
   std::set<std::string> missing_;
   std::string open_path_;
   std::unique_ptr<io::File> file_;
   std::uint64_t file_bytes_ = 0;
-  bool warned_ = false;
 };
 
 }  // namespace
 
 Result<WalkedIndex> walk_index(const Snapshot& snapshot, const IndexDescriptor& index,
-                               const IndexFaults& faults) {
-  return IndexWalk(snapshot, index, faults).run();
+                               const IndexRefuse& refuse) {
+  return IndexWalk(snapshot, index, refuse).run();
 }
 
 }  // namespace varve::tay

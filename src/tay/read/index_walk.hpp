@@ -46,15 +46,11 @@ struct WalkedIndex {
   bool file_missing = false;
 };
 
-// Where faults go. A warning concerns figures that are derived from the records.
-struct IndexFaults {
-  std::function<void(Refusal)> refuse;
-  std::function<void(const Finding&)> warn;  // may be empty
-};
+using IndexRefuse = std::function<void(Refusal)>;
 
 // Continues after a faulty page with the next subtree. Errors: io, or ErrorCode::locked if a
 // compaction removed a file.
 Result<WalkedIndex> walk_index(const Snapshot& snapshot, const IndexDescriptor& index,
-                               const IndexFaults& faults);
+                               const IndexRefuse& refuse);
 
 }  // namespace varve::tay

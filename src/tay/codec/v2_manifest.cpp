@@ -48,10 +48,10 @@ void retention(EventMatcher& in, Manifest& out) {
   in.map(1);
   if (in.next_is_key("hours")) {
     in.key("hours");
-    out.retention_hours = in.integer(1, k_most_hours);
+    out.retention_hours = in.integer(0, k_most_hours);
   } else {
     in.key("minutes");
-    out.retention_minutes = in.integer(1, k_most_minutes);
+    out.retention_minutes = in.integer(0, k_most_minutes);
   }
 }
 

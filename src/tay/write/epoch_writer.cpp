@@ -19,6 +19,8 @@ namespace varve::tay {
 namespace {
 
 constexpr std::uint64_t k_minute_ms = 60'000;
+// What the original engine stores in the place of zero. An id must not be free again at once.
+constexpr std::chrono::minutes k_retention_for_zero(60);
 
 Result<std::unique_ptr<io::Directory>> make_epoch_directory(io::Directory& parent,
                                                             std::string_view name,
@@ -60,9 +62,13 @@ Result<void> check_retention(std::chrono::minutes retention) {
 }
 
 std::chrono::minutes retention_of(const Manifest& manifest) {
+  if (!manifest.retention_minutes && !manifest.retention_hours) {
+    return k_keep_forever;
+  }
   const std::uint64_t minutes =
       manifest.retention_minutes.value_or(manifest.retention_hours.value_or(0) * 60);
-  return minutes == 0 ? k_keep_forever : std::chrono::minutes(static_cast<std::int64_t>(minutes));
+  return minutes == 0 ? k_retention_for_zero
+                      : std::chrono::minutes(static_cast<std::int64_t>(minutes));
 }
 
 void set_retention(Manifest& manifest, std::chrono::minutes retention) {

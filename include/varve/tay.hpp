@@ -129,7 +129,8 @@ class JobStore {
   VARVE_NODISCARD Result<std::optional<JobInfo>> wait_next(std::string_view queue_key,
                                                            std::chrono::milliseconds timeout,
                                                            const std::stop_token& stop = {});
-  // Starts a job that is available, even if the clock was set back since it became so.
+  // Starts a job that is available, even if the clock was set back since it became so, or the gate
+  // of its availability key is closed.
   VARVE_NODISCARD Result<JobInfo> start(const JobId& id);
 
   // Ends the run `execution`. Failure and timeout lead to a retry after a growing delay, or discard

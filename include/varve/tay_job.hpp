@@ -31,6 +31,8 @@ enum class Outcome : std::uint8_t {
   worker_failure = 1,
   timeout = 2,
   interrupted = 3,  // by the loss of the machine or process, not by the worker
+  // Only for a job with an availability key. It closes the key's gate, and never discards the job.
+  dependency_unavailable = 4,
 };
 
 // What a worker failure was.
@@ -52,6 +54,12 @@ struct JobDefinition {
   std::uint32_t max_attempts = 10;               // 1..65535
   std::uint32_t timeout_ms = 30'000;             // 1..86400000; see enforce_timeouts
   std::optional<std::uint64_t> scheduled_at_ms;  // since 1970; not to start before
+  // Store v2: no failure discards the job. `max_attempts` is then ignored, and reads as 65535.
+  bool retries_forever = false;
+  // Store v2: names what the job depends on, in up to 128 bytes; empty for nothing. While a run has
+  // found it unavailable, the jobs of this key start one at a time, until one succeeds or another
+  // is inserted.
+  std::string availability_key = {};
 };
 
 // In a Store v2, `revision` and `cycle` count the job's own changes from 1, and `available_order`
@@ -72,7 +80,7 @@ struct JobInfo {
   std::optional<std::uint64_t> attempted_at_ms;
   std::optional<std::uint64_t> completed_at_ms;
   // Code of section 14.2 for the last run that did not succeed: a Failure, 5 for a timeout, 7 for
-  // an interruption.
+  // an interruption, 8 for an unavailable dependency.
   std::optional<std::uint8_t> diagnostic;
 };
 

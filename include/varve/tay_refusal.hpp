@@ -24,7 +24,7 @@ enum class RefusalKind : std::uint8_t {
   physical_corruption,
   continuity,             // sequences do not follow one another
   incomplete_tail,        // the highest segment ends inside a unit
-  unsupported_semantics,  // unknown event type or schema
+  unsupported_semantics,  // unknown event type or schema, or unknown content in a Store v2
   invalid_payload,
   consumer_rejected,  // an event that the state machine does not allow
   resource_limit,     // a budget or deadline
@@ -57,6 +57,7 @@ struct Refusal {
   Number actual;
   std::string message;
   int system_errno = 0;
+  bool is_newer = false;  // as in Finding
 };
 
 // The fields of section 12.1: state, kind, physical_kind, stage, reason, segment_id, offset,

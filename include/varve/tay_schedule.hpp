@@ -25,7 +25,7 @@ enum class Overlap : std::uint8_t {
 
 // Exactly one of `cron` and `every_ms` is set.
 struct ScheduleDefinition {
-  JobDefinition job;  // without `scheduled_at_ms`
+  JobDefinition job;  // JobStore::schedule() refuses `scheduled_at_ms`
   // Five fields as in crontab(5), or a name such as @daily; at most 128 bytes.
   std::string cron;
   std::uint64_t every_ms = 0;
@@ -37,6 +37,8 @@ struct ScheduleDefinition {
   // first due one period from now. Declaring a schedule again with another start moves it, unless
   // the start only follows the clock, as "now" and "in a day" do.
   std::optional<std::uint64_t> start_at_ms;
+  // Each job is inserted at its due time, and may start this much later.
+  std::optional<std::uint64_t> job_delay_ms = std::nullopt;
 };
 
 // Times are milliseconds since 1970.

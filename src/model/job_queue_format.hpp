@@ -86,6 +86,9 @@ struct ListedJob {
   std::uint32_t next_attempt = 0;  // only in the rows of a scan
   std::uint64_t cycle = 0;         // likewise
   std::uint64_t max_attempts = 0;
+  bool retries_forever = false;
+  std::string availability_key;                    // empty if the job has none
+  std::optional<std::uint64_t> unavailable_until;  // set while the gate of that key is closed
   std::uint64_t inserted_at = 0;
   std::optional<std::uint64_t> eligible_at;
   std::optional<std::uint64_t> attempted_at;

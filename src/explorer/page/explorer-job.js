@@ -6,13 +6,13 @@ import { jsonView } from "./explorer-json.js";
 
 // By a job's diagnostic code, for a failure whose text the store does not have.
 export const failures = [null, "returned an error", "raised an exception", "threw a value", "the worker died",
-  "timed out", "returned an invalid result", "interrupted"];
+  "timed out", "returned an invalid result", "interrupted", "its dependency was unavailable"];
 
 export const hasFailed = (one) => one.state === "retryable" || one.state === "discarded";
 export const errorOf = (one) => one.last_error?.message || failures[one.diagnostic];
 // The log shows the attempts that a job has forfeited, by giving up or expiring, as if they had run.
 const realAttempt = (one) => one.attempt - (one.forfeited_attempts ?? 0);
-export const attemptText = (one) => `${realAttempt(one)} of ${one.max_attempts}`;
+export const attemptText = (one) => `${realAttempt(one)} of ${one.retries_forever ? "infinity" : one.max_attempts}`;
 function startOf(one) {
   if (!one.forfeited_attempts) return one.attempted_at;
   return realAttempt(one) === 0 ? null : one.attempts?.at(-1).started_at ?? one.attempted_at;

@@ -338,7 +338,8 @@ class EpochSalvage {
       };
       return for_each_salvaged_job(snapshot_, found_, survey_.recovered, order, renumber);
     };
-    return write_base(*series_, found_.epoch, found_.jobs.sorted(), from_disk, manifest_);
+    return write_base(*series_, found_.epoch, found_.jobs.gates(), found_.jobs.sorted(), from_disk,
+                      manifest_);
   }
 
   Result<void> take_segment(std::size_t index) {
@@ -454,6 +455,7 @@ class EpochSalvage {
                  examine(written, {.threads = options_.threads, .budgets = options_.budgets}));
     const bool same = survey_.rebuild
                           ? again.jobs.states() == found_.jobs.states() &&
+                                again.jobs.gates() == found_.jobs.gates() &&
                                 again.epoch.schedules().size() == found_.epoch.schedules().size()
                           : again.totals.records == report_.kept.records;
     if (again.first || !same) {

@@ -154,6 +154,17 @@ Result<std::optional<std::int64_t>> time_at(const Snapshot& snapshot, const Exam
   return time;
 }
 
+Json gates_json(const AvailabilityGates& gates) {
+  Json out = Json::array();
+  for (const auto& [key, gate] : gates) {
+    out.push(Json::object()
+                 .set("availability_key", key)
+                 .set("status", gate.status())
+                 .set("retry_at", gate.retry_at));
+  }
+  return out;
+}
+
 Json index_json(const std::optional<IndexDescriptor>& index) {
   if (!index) {
     return {};
@@ -273,6 +284,9 @@ Result<StoreInfo> View::info() {
   add_v2_detail(snapshot_, out.detail);
   if (snapshot_.v2 && replayed) {
     out.detail.set("schedules", std::uint64_t{found.epoch.schedules().size()});
+  }
+  if (!found.jobs.gates().empty()) {
+    out.detail.set("gates", gates_json(found.jobs.gates()));
   }
   out.detail.set("segments", segments_json(snapshot_, found));
   return out;

@@ -103,7 +103,7 @@ JobState state_after_event(const Event& event) {
   }
 }
 
-// A result counts as a successful finish. The job id of a schedule's record is all zeros.
+// A result counts as a successful finish. The job id of a schedule's or gate's record is all zeros.
 std::optional<Event> event_of_record(const RecordHeader& header, ByteSpan payload, bool is_v2,
                                      const EventBudget& budget) {
   V2Mutation found;
@@ -205,7 +205,7 @@ void SalvageImpact::see(const RecordHeader& header, ByteSpan payload, bool kept,
       trace.is_current = false;
     }
   } else if (is_zero(event->job_id)) {
-    has_left_out_schedules_ = has_left_out_schedules_ || !kept;
+    has_left_out_schedules_ = has_left_out_schedules_ || (!kept && is_schedule_record(header));
   } else if (kept) {
     Trace& trace = traces_[event->job_id];
     trace = {.is_current = follows_holes, .is_bridged = bridged || trace.is_bridged};

@@ -113,8 +113,8 @@ std::optional<OrphanRecord> decode_orphan(const RecordHeader& header, SegmentPla
     return OrphanRecord{place, mutation.event, mutation.availability_order};
   }
   Schema2Record record;
-  if (header.schema != k_schema2 || is_schedule_record(header) ||
-      decode_schema2(Schema2Type{header.type}, payload, budget, record)) {
+  if (header.schema != k_schema2 ||
+      decode_schema2(Schema2Type{header.type}, payload, budget, record) || is_zero(record.job_id)) {
     return std::nullopt;
   }
   OrphanRecord out{place, Event()};

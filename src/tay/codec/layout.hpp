@@ -111,6 +111,8 @@ inline constexpr std::uint8_t k_tag_map = 0x09;
 
 // Section 14: limits of event fields.
 inline constexpr std::uint32_t k_max_attempt = 65'535;
+inline constexpr std::string_view k_infinity = "infinity";  // attempts without a limit
+inline constexpr std::size_t k_max_name_bytes = 128;
 inline constexpr std::uint32_t k_max_timeout_ms = 86'400'000;
 inline constexpr std::size_t k_max_key_bytes = 255;
 // The one retry policy that version 1 knows (section 14.1).

@@ -86,6 +86,9 @@ model::ListedJob listed_job(MapFields in) {
   out.args_json = in.has("args") ? value_json(in.value("args")) : "";
   out.attempt = in.integer("attempt");
   out.max_attempts = in.integer("max_attempts");
+  out.retries_forever = is_set(in, "retries_forever");
+  out.availability_key = in.has("availability_key") ? in.text("availability_key") : "";
+  out.unavailable_until = time("unavailable_until");
   out.inserted_at = in.time("inserted_at");
   out.eligible_at = time("eligible_at");
   out.attempted_at = time("attempted_at");
@@ -109,7 +112,7 @@ Json stored_schedules(const Examination& found) {
   Json all = Json::array();
   for (const auto& [id, schedule] : found.epoch.schedules()) {
     ScheduleInfo info = stored_schedule_info(id, schedule);
-    if (const auto rule = Recurrence::of(info.definition); !rule && info.problem.empty()) {
+    if (const auto rule = Recurrence::of(info.definition, true); !rule && info.problem.empty()) {
       info.problem = rule.error().message;
     }
     all.push(schedule_json(info));

@@ -72,6 +72,7 @@ void add_jobs(const Examination& found, StatsReport& report) {
   model::CategoryTally states;
   model::CategoryTally queues;
   model::CategoryTally workers;
+  model::CategoryTally dependencies;
   model::Tally attempts;
   model::Tally definitions;
   const JobList& jobs = found.jobs.jobs();
@@ -80,6 +81,9 @@ void add_jobs(const Examination& found, StatsReport& report) {
     states.add(to_text(job.state), 1, job.definition_length);
     queues.add(found.jobs.text(job.queue), 1, job.definition_length);
     workers.add(found.jobs.text(job.worker), 1, job.definition_length);
+    if (job.has_availability_key) {
+      dependencies.add(found.jobs.availability_key(job), 1, job.definition_length);
+    }
     attempts.add(job.attempt);
     definitions.add(job.definition_length);
   }
@@ -88,6 +92,9 @@ void add_jobs(const Examination& found, StatsReport& report) {
   report.distributions.push_back(workers.finish("jobs by worker", "jobs"));
   report.distributions.push_back(attempts.finish("attempt of a job", "attempts"));
   report.distributions.push_back(definitions.finish("definition size", "bytes"));
+  if (!found.jobs.gates().empty()) {
+    report.distributions.push_back(dependencies.finish("jobs by availability key", "jobs"));
+  }
 }
 
 }  // namespace

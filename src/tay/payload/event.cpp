@@ -17,7 +17,7 @@ constexpr std::array<std::string_view, 9> k_event_names = {"",        "inserted"
 
 bool decodes_again(EventType type, ByteSpan payload) {
   Event again;
-  return !decode_event(type, payload, k_no_budget, again);
+  return !decode_event(type, payload, k_no_budget, again, 2);
 }
 
 // How deep the parts with fixed keys lie.
@@ -55,9 +55,11 @@ bool is_legal_finish(const Event& event) {
     case Outcome::worker_failure:
       return disposition != Disposition::completed && ((code >= 1 && code <= 4) || code == 6);
     case Outcome::timeout:
-      return disposition != Disposition::completed && code == 5;
+      return disposition != Disposition::completed && code == k_code_timeout;
     case Outcome::interrupted:
-      return again && code == 7;
+      return again && code == k_code_interrupted;
+    case Outcome::dependency_unavailable:
+      return again && code == k_code_unavailable;
   }
   return false;
 }
@@ -76,12 +78,14 @@ void EventMatcher::definition(DefinitionView& out, std::uint64_t depth) {
 }
 
 std::optional<ValueFault> decode_event(EventType type, ByteSpan payload, const EventBudget& budget,
-                                       Event& out) {
+                                       Event& out, unsigned store_version) {
   EventMatcher in(payload, budget);
   out = Event();
   out.type = type;
   std::uint64_t no_order = 0;
   event_fields<1>(FieldReader{in}, out, no_order);
+  in.require(store_version == 2 ||
+             (out.definition.version == 1 && out.diagnostic != k_code_unavailable));
   if (in.good() && in.at_end() && fields_agree(out) && in.within_budget(fixed_depth(out))) {
     return std::nullopt;
   }

@@ -35,6 +35,11 @@ inline constexpr std::uint64_t k_nil = k_u64_max;
 // The dispositions of section 14.2.
 enum class Disposition : std::uint8_t { completed = 0, retryable = 1, discarded = 2 };
 
+// The diagnostic codes that are not a Failure.
+inline constexpr std::uint8_t k_code_timeout = 5;
+inline constexpr std::uint8_t k_code_interrupted = 7;
+inline constexpr std::uint8_t k_code_unavailable = 8;
+
 // A definition as it stands in an inserted event (14.1). The spans lie in the payload.
 struct DefinitionView {
   ByteSpan bytes;  // the canonical map, whole
@@ -43,8 +48,11 @@ struct DefinitionView {
   std::string_view worker_key;
   std::uint64_t nodes = 0;             // of the whole map, for the charge
   std::uint64_t scheduled_at = k_nil;  // or nil
-  std::uint32_t max_attempts = 0;
+  std::uint32_t max_attempts = 0;      // k_max_attempt with `retries_forever`
   std::uint32_t timeout_ms = 0;
+  std::string_view availability_key;  // empty for nil
+  std::uint8_t version = 1;
+  bool retries_forever = false;
 
   // When the job is first eligible, if it is inserted at `at`.
   std::uint64_t due_at(std::uint64_t at) const { return scheduled_at == k_nil ? at : scheduled_at; }
@@ -74,9 +82,10 @@ struct Event {
 };
 
 // Decodes a payload of a known type with schema 1. On failure gives what section 13 finds wrong
-// with the value, else `invalid_event` for a breach of section 14.
+// with the value, else `invalid_event` for a breach of section 14. With `store_version` 2 the event
+// is on its way to becoming a mutation, and may have what only those allow.
 std::optional<ValueFault> decode_event(EventType type, ByteSpan payload, const EventBudget& budget,
-                                       Event& out);
+                                       Event& out, unsigned store_version = 1);
 
 // Decodes one definition map; nullopt if it is none. Budgets count from its own root at `depth`.
 std::optional<DefinitionView> decode_definition(ByteSpan bytes,
@@ -94,7 +103,10 @@ struct DefinitionFields {
   std::uint32_t max_attempts = 10;
   std::uint32_t timeout_ms = 30'000;
   std::uint64_t scheduled_at = k_nil;
+  std::string_view availability_key;
+  bool retries_forever = false;
 };
+// Writes version 2 only if the definition needs it.
 void encode_definition(const DefinitionFields& fields, Bytes& out);
 
 // Whether outcome, disposition, diagnostic, next attempt and due time of a finish are a row of the
@@ -103,5 +115,9 @@ bool is_legal_finish(const Event& event);
 
 // True for a Key: 1..255 bytes of UTF-8 without U+0000.
 bool is_key(std::string_view text);
+// True for a Name: a Key of at most 128 bytes.
+inline bool is_name(std::string_view text) {
+  return text.size() <= k_max_name_bytes && is_key(text);
+}
 
 }  // namespace varve::tay

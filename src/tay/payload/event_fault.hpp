@@ -10,6 +10,6 @@
 namespace varve::tay {
 
 // `payload` passed check_value(), and decode_event() found it an `invalid_event`.
-std::string describe_invalid_event(EventType type, ByteSpan payload);
+std::string describe_invalid_event(EventType type, ByteSpan payload, unsigned store_version = 1);
 
 }  // namespace varve::tay

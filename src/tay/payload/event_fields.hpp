@@ -20,6 +20,8 @@ inline constexpr FieldRange k_counters{1, k_u64_max};
 inline constexpr FieldRange k_counters_or_nil{1, k_u64_max, 0};
 inline constexpr FieldRange k_attempts{1, k_max_attempt};
 inline constexpr FieldRange k_attempts_or_nil{1, k_max_attempt, 0};
+inline constexpr auto k_max_outcome = static_cast<std::uint8_t>(Outcome::dependency_unavailable);
+inline constexpr std::uint32_t k_definition_pairs = 8;  // in version 1
 
 // Its calls are inlined, so that keys and ranges are constants in the code.
 struct FieldReader {
@@ -49,6 +51,28 @@ struct FieldReader {
   [[gnu::always_inline]] bool nil(bool /*is_nil*/) { return in.nil(); }
   void args(ByteSpan& value, std::uint64_t depth) { value = in.plain_map(depth); }
   void definition(DefinitionView& value) { in.definition(value, 2); }
+  // The head of a definition's map. Returns the version, which the number of pairs implies.
+  std::uint8_t definition_map(DefinitionView& value) {
+    const std::uint32_t pairs = in.any_map();
+    in.require(pairs == k_definition_pairs || pairs == k_definition_pairs + 1);
+    value.version = pairs == k_definition_pairs ? 1 : 2;
+    return value.version;
+  }
+  void name_or_nil(std::string_view key, std::string_view& value) {
+    in.key(key);
+    if (!in.nil()) {
+      value = in.key_text();
+      in.require(value.size() <= k_max_name_bytes);
+    }
+  }
+  void attempt_limit(DefinitionView& value) {
+    in.key("max_attempts");
+    value.retries_forever = value.version == 2 && in.peek_tag() == k_tag_text;
+    in.require(!value.retries_forever || in.key_text() == k_infinity);
+    value.max_attempts = value.retries_forever
+                             ? k_max_attempt
+                             : static_cast<std::uint32_t>(in.integer(1, k_max_attempt));
+  }
 };
 
 // It does not check the ranges.
@@ -85,16 +109,32 @@ struct FieldWriter {
   }
   void args(ByteSpan value, std::uint64_t /*depth*/) { out.encoded(value); }
   void definition(const DefinitionView& value) { out.encoded(value.bytes); }
+  std::uint8_t definition_map(const DefinitionFields& value) {
+    const bool is_first_version = value.availability_key.empty() && !value.retries_forever;
+    out.map(is_first_version ? k_definition_pairs : k_definition_pairs + 1);
+    return is_first_version ? 1 : 2;
+  }
+  void name_or_nil(std::string_view text, std::string_view value) {
+    out.text(text);
+    value.empty() ? out.nil() : out.text(value);
+  }
+  void attempt_limit(const DefinitionFields& value) {
+    out.text("max_attempts");
+    value.retries_forever ? out.text(k_infinity) : out.integer(value.max_attempts);
+  }
 };
 
-// Section 14.1. The map lies at `depth`.
+// Sections 14.1 and 20.2. The map lies at `depth`.
 template <class Fields, class Definition>
 void definition_fields(Fields fields, Definition& definition, std::uint64_t depth) {
-  fields.map(8);
+  const std::uint8_t version = fields.definition_map(definition);
   fields.key("args");
   fields.args(definition.args, depth + 1);
-  fields.constant("definition_version", 1);
-  fields.integer("max_attempts", definition.max_attempts, k_attempts);
+  if (version == 2) {
+    fields.name_or_nil("availability_key", definition.availability_key);
+  }
+  fields.constant("definition_version", version);
+  fields.attempt_limit(definition);
   fields.name("queue_key", definition.queue_key);
   fields.key("retry_policy");
   fields.map(4);
@@ -112,7 +152,7 @@ void diagnostic_field(Fields fields, Code& code) {
   fields.key("diagnostic");
   if (!fields.nil(code == 0)) {
     fields.map(2);
-    fields.integer("code", code, {1, 7});
+    fields.integer("code", code, {1, k_code_unavailable});
     fields.constant("version", 1);
   }
 }
@@ -165,7 +205,7 @@ void event_fields(Fields fields, AnyEvent& event, Order& order) {
       job();
       fields.integer("next_attempt", event.attempt, k_attempts_or_nil);
       fields.integer("next_due_at", event.due_at, k_times_or_nil);
-      fields.integer("outcome", event.outcome, {0, 3});
+      fields.integer("outcome", event.outcome, {0, k_max_outcome});
       break;
     case EventType::cancelled:
       begin(1, false);

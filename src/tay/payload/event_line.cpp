@@ -95,8 +95,9 @@ Result<Bytes> mutation_payload(ByteSpan map) {
   }
   Bytes event;
   fields.encode_unread(event);
-  if (decode_event(EventType{kind}, event, k_no_budget, mutation.event)) {
-    return bad_line("the mutation is invalid: " + describe_invalid_event(EventType{kind}, event));
+  if (decode_event(EventType{kind}, event, k_no_budget, mutation.event, 2)) {
+    return bad_line("the mutation is invalid: " +
+                    describe_invalid_event(EventType{kind}, event, 2));
   }
   Bytes payload;
   encode_mutation(mutation, payload);

@@ -60,6 +60,18 @@ Result<void> read_job_terms(MapFields& in, JobTerms& out) {
   return {};
 }
 
+void read_retries(MapFields& in, JobDefinition& out) {
+  if (!is_given(in, "retries")) {
+    return;
+  }
+  out.retries_forever = base::u8(in.value("retries").front()) == k_tag_text;
+  in.require(!out.retries_forever || in.text("retries") == k_infinity);
+  out.max_attempts =
+      out.retries_forever
+          ? k_max_attempt
+          : static_cast<std::uint32_t>(in.integer("retries", 0, k_max_attempt - 1)) + 1;
+}
+
 Result<void> read_job_options(MapFields& in, JobRequest& out) {
   const auto check = [&in](const char* rule) -> Result<void> {
     return in.good() ? Result<void>() : fail(ErrorCode::invalid_argument, "invalid_options", rule);
@@ -86,10 +98,8 @@ Result<void> read_job_options(MapFields& in, JobRequest& out) {
   in.require(timeout_ms >= 1 && timeout_ms <= k_max_timeout_ms);
   job.timeout_ms = static_cast<std::uint32_t>(timeout_ms);
   VARVE_TRY(check("give either `timeout` in seconds or `timeout_ms`, from 1 ms to 24 hours"));
-  if (is_given(in, "retries")) {
-    job.max_attempts = static_cast<std::uint32_t>(in.integer("retries", 0, k_max_attempt - 1)) + 1;
-  }
-  VARVE_TRY(check("`retries` must be an integer from 0 to 65534"));
+  read_retries(in, job);
+  VARVE_TRY(check("`retries` must be an integer from 0 to 65534, or \"infinity\""));
   if (is_given(in, "queue")) {
     job.queue_key = in.text("queue");
   }
@@ -99,6 +109,13 @@ Result<void> read_job_options(MapFields& in, JobRequest& out) {
   in.require(!is_given(in, "durability") || in.text("durability") == "persistent" ||
              in.text("durability") == "volatile");
   VARVE_TRY(check("`durability` must be \"persistent\" or \"volatile\""));
+  if (is_given(in, "availability_key")) {
+    job.availability_key = in.text("availability_key");
+    in.require(is_name(job.availability_key) &&
+               (!is_given(in, "durability") || in.text("durability") != "volatile"));
+  }
+  VARVE_TRY(
+      check("`availability_key` must be text of 1 to 128 bytes, and the job cannot be volatile"));
   VARVE_TRY(read_job_terms(in, out.terms));
   if (in.has_unread()) {
     Bytes unknown;
@@ -124,18 +141,19 @@ Result<void> read_schedule_rules(MapFields& in, std::uint32_t default_attempts,
         "{\"seconds\": 5}; `catch_up` may be latest or all, and `overlap` skip, queue or allow");
   }
   VARVE_ASSIGN(JobRequest request, read_job_request(in, default_attempts));
-  if (request.id || request.delay_ms || request.definition.scheduled_at_ms ||
-      request.terms.expires_at_ms != k_nil) {
+  if (request.terms.expires_at_ms != k_nil) {
     return fail(ErrorCode::invalid_argument, "invalid_options",
-                "the jobs of a schedule cannot have an id, a delay or a time of their own");
+                "the jobs of a schedule cannot expire at a fixed time; give `expires` instead");
   }
+  // An id among the options has no effect: each job gets that of its due time.
   out.job = std::move(request.definition);
+  out.job_delay_ms = request.delay_ms;
   return {};
 }
 
 // What the original engine cannot parse in a schedule; null if there is nothing.
 const char* engine_objection(const ScheduleDefinition& definition) {
-  if (definition.cron.find_first_not_of("0123456789*,-/ \t") != std::string::npos) {
+  if (definition.cron.find_first_not_of("0123456789*,-+/ \t") != std::string::npos) {
     return "its cron expression has names instead of numbers";
   }
   const std::string& zone = definition.timezone;
@@ -189,9 +207,8 @@ JobId derived_job_id(std::string_view kind, std::string_view name) {
 }
 
 std::string storable_schedule_id(std::string_view id) {
-  constexpr std::size_t k_max_schedule_id_bytes = 128;
-  return id.size() <= k_max_schedule_id_bytes ? std::string(id)
-                                              : base::to_hex(derived_job_id("declaration", id));
+  return id.size() <= k_max_name_bytes ? std::string(id)
+                                       : base::to_hex(derived_job_id("declaration", id));
 }
 
 Result<JobRequest> read_job_request(MapFields& in, std::uint32_t default_attempts) {
@@ -214,16 +231,23 @@ Result<JobRequest> read_job_request(MapFields& in, std::uint32_t default_attempt
 }
 
 Json job_request_json(const JobDefinition& definition, const std::optional<JobId>& id,
-                      const JobTerms& terms) {
+                      const JobTerms& terms, std::optional<std::uint64_t> delay_ms) {
   Json options = Json::object();
   options.set("queue", definition.queue_key)
-      .set("retries", definition.max_attempts - 1)
+      .set("retries",
+           definition.retries_forever ? Json(k_infinity) : Json(definition.max_attempts - 1))
       .set("timeout_ms", definition.timeout_ms);
   if (id) {
     options.set("id", base::to_hex(*id));
   }
   if (definition.scheduled_at_ms) {
     options.set("run_at", *definition.scheduled_at_ms);
+  }
+  if (delay_ms) {
+    options.set("delay_ms", *delay_ms);
+  }
+  if (!definition.availability_key.empty()) {
+    options.set("availability_key", definition.availability_key);
   }
   if (!terms.lock.empty()) {
     options.set("lock", terms.lock);
@@ -275,7 +299,7 @@ Result<ScheduleDefinition> read_schedule_request(MapFields& in, std::uint64_t no
 
 Result<Bytes> encode_schedule_definition(const ScheduleDefinition& definition) {
   const bool is_cron = !definition.cron.empty();
-  Json map = job_request_json(definition.job, std::nullopt);
+  Json map = job_request_json(definition.job, std::nullopt, {}, definition.job_delay_ms);
   map.set("catch_up", k_catch_up_words.at(static_cast<std::size_t>(definition.catch_up)))
       .set("overlap", k_overlap_words.at(static_cast<std::size_t>(definition.overlap)))
       .set("timezone", is_cron ? Json(definition.timezone) : Json())

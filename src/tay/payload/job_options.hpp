@@ -67,7 +67,8 @@ struct JobRequest {
 Result<JobRequest> read_job_request(MapFields& in, std::uint32_t default_attempts);
 // Those three members. `definition.args_json` is valid JSON.
 Json job_request_json(const JobDefinition& definition, const std::optional<JobId>& id,
-                      const JobTerms& terms = {});
+                      const JobTerms& terms = {},
+                      std::optional<std::uint64_t> delay_ms = std::nullopt);
 
 // From a request `schedule`, which arrived at `now`.
 Result<ScheduleDefinition> read_schedule_request(MapFields& in, std::uint64_t now,

@@ -13,14 +13,19 @@ namespace varve::tay {
 namespace {
 
 constexpr std::size_t k_first_schema2_type = 7;
-constexpr std::array<std::string_view, 8> k_schema2_names = {
-    "schedule_registered", "schedule_advanced", "schedule_cancelled",  "result",
-    "schedule_delivered",  "schedule_state",    "schedule_membership", "succeeded"};
-constexpr std::size_t k_max_name_bytes = 128;
+constexpr std::array<std::string_view, 9> k_schema2_names = {"schedule_registered",
+                                                             "schedule_advanced",
+                                                             "schedule_cancelled",
+                                                             "result",
+                                                             "schedule_delivered",
+                                                             "schedule_state",
+                                                             "schedule_membership",
+                                                             "succeeded",
+                                                             "gate"};
 
 std::string_view read_name(MapFields& in, std::string_view key) {
   const std::string_view name = in.text(key);
-  in.require(is_key(name) && name.size() <= k_max_name_bytes);
+  in.require(is_name(name));
   return name;
 }
 
@@ -92,6 +97,13 @@ void read_job_result(MapFields& in, const EventBudget& budget, Schema2Record& ou
              !check_value(out.result, budget, &use) && !use.opaque);
 }
 
+void read_gate(MapFields& in, Schema2Record& out) {
+  out.availability_key = read_name(in, "availability_key");
+  out.gate.retry_at = in.time("retry_at");
+  out.gate.is_open = read_choice(in, "status", {"available", "unavailable"}) == "available";
+  in.require(out.expected_revision == 0);
+}
+
 }  // namespace
 
 bool is_member_id(std::string_view text) {
@@ -132,7 +144,7 @@ std::optional<ValueFault> decode_schema2(Schema2Type type, ByteSpan payload,
   out.expected_revision = in.integer("expected_revision");
   if (type == Schema2Type::result || type == Schema2Type::succeeded) {
     read_job_result(in, budget, out);
-  } else {
+  } else if (type != Schema2Type::gate) {
     out.schedule_id = read_name(in, "schedule_id");
   }
   switch (type) {
@@ -154,6 +166,9 @@ std::optional<ValueFault> decode_schema2(Schema2Type type, ByteSpan payload,
       break;
     case Schema2Type::succeeded:
       out.execution_token = in.integer("execution_token", 1);
+      break;
+    case Schema2Type::gate:
+      read_gate(in, out);
       break;
     case Schema2Type::schedule_cancelled:
     case Schema2Type::result:
@@ -190,6 +205,18 @@ void encode_schedule_membership(std::string_view id, const Schedule& schedule, B
   time("registered_at", schedule.registered_at);
   map.text("revision"), map.integer(schedule.revision);
   map.text("schedule_id"), map.text(id);
+}
+
+void encode_gate(std::string_view key, const AvailabilityGate& gate, Bytes& out) {
+  ValueWriter map(out);
+  map.map(5);
+  map.member("at", 0);
+  map.text("availability_key");
+  map.text(key);
+  map.member("expected_revision", 0);
+  map.member("retry_at", gate.retry_at);
+  map.text("status");
+  map.text(gate.status());
 }
 
 void encode_job_result(const Id& job_id, std::uint64_t revision, std::uint64_t at, ByteSpan result,

@@ -25,6 +25,7 @@ bool could_be(const Job& job, std::uint64_t scheduled_at) {
       (terminal || job.state == JobState::executing) != (job.eligible_at == k_nil) ||
       (job.attempt != 0) != attempted || job.attempt > job.max_attempts ||
       job.next_attempt > job.max_attempts || (job.revision == 1 && job.diagnostic != 0) ||
+      (job.diagnostic == k_code_unavailable && !job.has_availability_key) ||
       (!terminal && job.next_attempt != job.attempt && job.next_attempt != job.attempt + 1)) {
     return false;
   }
@@ -103,9 +104,7 @@ std::optional<ValueFault> decode_snapshot(ByteSpan payload, const EventBudget& b
     return map_fault(map, budget);
   }
   job.state = *state;
-  job.max_attempts = definition.max_attempts;
-  job.definition_length = static_cast<std::uint32_t>(definition.bytes.size());
-  job.definition_nodes = static_cast<std::uint32_t>(definition.nodes);
+  job.take_from(definition);
   out.definition = definition.bytes;
   out.queue_key = definition.queue_key;
   out.worker_key = definition.worker_key;

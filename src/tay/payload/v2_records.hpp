@@ -41,8 +41,8 @@ std::optional<ValueFault> decode_mutation(ByteSpan payload, const EventBudget& b
 void encode_mutation(const V2Mutation& mutation, Bytes& out);
 void encode_snapshot(const Job& job, ByteSpan definition, Bytes& out);
 
-// Job (all zeros for a schedule) and time (k_nil for a snapshot) of a record that decodes; false if
-// it does not.
+// Job (all zeros for a schedule or a gate) and time (k_nil for a snapshot) of a record that
+// decodes; false if it does not.
 bool read_v2_facts(const RecordHeader& header, ByteSpan payload, const EventBudget& budget,
                    Event& out);
 

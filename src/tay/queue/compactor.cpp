@@ -139,6 +139,7 @@ class Compactor {
   JobList::Ids ids_;
   std::optional<ValueFiles> old_values_;
   TailCopy tail_;
+  AvailabilityGates gates_;  // as frozen
   std::uint64_t needed_bytes_ = 0;
   Values definitions_;
   Values results_;
@@ -173,6 +174,7 @@ Result<void> Compactor::freeze(JobEngine& engine) {
   report_.totals.bytes_before = writer.history_bytes();
   engine.epoch_.drop_invalid_members();
   tail_.schedules = engine.epoch().schedules();
+  gates_ = engine.jobs().gates();
   ids_ = engine.jobs().jobs().ids();
   old_values_ = engine.values_.copy();
   engine.reserve_bytes_ = 0;
@@ -297,6 +299,7 @@ Result<void> Compactor::build() {
   return builder_->add_base([this](BaseWriter& out) -> Result<void> {
     VARVE_TRY(write_values(out, false));
     VARVE_TRY(out.add_schedules(tail_.schedules));
+    VARVE_TRY(out.add_gates(gates_));
     VARVE_TRY(write_values(out, true));
     old_values_.reset();
     return {};

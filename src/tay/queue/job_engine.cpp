@@ -35,9 +35,11 @@ std::uint8_t diagnostic_of(Outcome outcome, Failure failure) {
     case Outcome::worker_failure:
       return static_cast<std::uint8_t>(failure);
     case Outcome::timeout:
-      return 5;
+      return k_code_timeout;
+    case Outcome::dependency_unavailable:
+      return k_code_unavailable;
     default:
-      return 7;
+      return k_code_interrupted;
   }
 }
 
@@ -58,7 +60,11 @@ JobEngine::JobEngine(JobTable jobs, LogWriter writer, const InsertionLimits& lim
   for (Index i = 0; i < jobs_.size(); ++i) {
     first_end_ms_ = std::min(first_end_ms_, job(i).terminal_at);
     track_key(job(i));
+    if (job(i).has_availability_key) {
+      dependencies_.add(jobs_.availability_key(job(i)), job(i));
+    }
   }
+  apply_gates();
 }
 
 // A Store v2 numbers the runs of each job alike, and an id is free again once its job has expired.
@@ -213,6 +219,9 @@ std::uint64_t JobEngine::order_for(const Event& event) const {
 
 Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload, const JobTerms& terms) {
   const bool is_v2 = writer_.manifest().has_value();
+  if (event.definition.version != 1) {
+    VARVE_TRY(require_store_v2("infinite retries or an availability key"));
+  }
   EventPlace place;
   if (is_v2) {
     place.revision = event.expected_revision + 1;
@@ -242,6 +251,7 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload, const 
   if (before) {
     VARVE_TRY(before_change(*before));
     unlist(*before);
+    leave_dependency(job(*before));
   } else if (event.type == EventType::inserted) {
     // The second condition replaces the terms of an insertion that a crash has cut off.
     if (!terms.empty() || terms_->find(event.job_id, event.at) != nullptr) {
@@ -260,6 +270,7 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload, const 
   const Index index = before.value_or(static_cast<Index>(jobs_.size() - (applied ? 1 : 0)));
   if (applied || before) {
     list(index);
+    enter_dependency(job(index));
   }
   if (!applied) {
     return illegal(event, before ? &job(index) : nullptr);
@@ -287,9 +298,16 @@ Result<RecordPlace> JobEngine::take(const Schema2Record& record, ByteSpan payloa
   const std::optional<Index> index = jobs_.index_of(record.job_id);
   if (index) {
     VARVE_TRY(before_change(*index));
+    leave_dependency(job(*index));
   }
   // Such a record never changes a waiting or available job, so the ready index stays as it is.
-  if (!epoch_.apply(record, planned.sequence, place_of(planned), payload, jobs_)) {
+  const bool applied = epoch_.apply(record, planned.sequence, place_of(planned), payload, jobs_);
+  if (index) {
+    enter_dependency(job(*index));
+  } else if (record.type == Schema2Type::gate) {
+    apply_gate(std::string(record.availability_key));
+  }
+  if (!applied) {
     return bad_call("invalid_transition",
                     "the state or revision of its job or schedule does not allow the record");
   }
@@ -338,8 +356,8 @@ Result<JobEngine::Insertion> JobEngine::insert(const NewJob& wanted) {
 }
 
 Result<std::uint64_t> JobEngine::make_due_available(std::uint64_t max_jobs) {
+  VARVE_ASSIGN(std::uint64_t count, tend_gates(max_jobs));
   const std::uint64_t now = now_ms();
-  std::uint64_t count = 0;
   for (auto first = first_waiting(); first && first->first <= now && count < max_jobs;
        first = first_waiting()) {
     const Index index = first->second;
@@ -361,6 +379,9 @@ std::optional<std::uint64_t> JobEngine::idle_ms() {
   std::optional<std::uint64_t> idle;
   if (const auto first = first_waiting()) {
     idle = until(first->first, now_ms());
+  }
+  if (const std::uint64_t at = dependencies_.next_ms(); at != k_nil) {
+    idle = sooner(idle, until(at, now_ms()));
   }
   if (!start_deadlines_.empty()) {
     idle = sooner(idle, until(start_deadlines_.begin()->first, now_ms()));
@@ -428,18 +449,21 @@ Result<void> JobEngine::finish(Index index, std::uint64_t execution, Outcome out
   event.token = now.execution;
   event.outcome = static_cast<std::uint8_t>(outcome);
   event.diagnostic = diagnostic_of(outcome, failure);
+  event.attempt = attempt_after(now, outcome);
   if (outcome == Outcome::success) {
     event.disposition = static_cast<std::uint8_t>(Disposition::completed);
-  } else if (outcome != Outcome::interrupted && now.attempt >= now.max_attempts) {
+  } else if (event.attempt == 0) {
     event.disposition = static_cast<std::uint8_t>(Disposition::discarded);
   } else {
     event.disposition = static_cast<std::uint8_t>(Disposition::retryable);
-    event.attempt = now.attempt + (outcome == Outcome::interrupted ? 0 : 1);
     const RetryInterval interval = retry_interval(now.attempt, event.at);
     event.due_at = interval.low + draw(interval.high - interval.low);
   }
   if (!is_legal_finish(event)) {
     return bad_call("outcome", "unknown outcome or failure");
+  }
+  if (outcome == Outcome::dependency_unavailable && !now.has_availability_key) {
+    return bad_call("outcome", "only a job with an availability key can have this outcome");
   }
   if (failure == Failure::died && !giving_up_ &&
       (outcome == Outcome::interrupted || outcome == Outcome::worker_failure)) {
@@ -478,7 +502,8 @@ Result<void> JobEngine::give_up(Index index) {
   constexpr std::uint32_t k_max_skipped_attempts = 1000;  // each takes three records
   const bool timed_out = job(index).diagnostic == diagnostic_of(Outcome::timeout, {});
   const auto failure = static_cast<Failure>(job(index).diagnostic);
-  giving_up_ = job(index).max_attempts - job(index).attempt <= k_max_skipped_attempts;
+  giving_up_ = !job(index).retries_forever &&
+               job(index).max_attempts - job(index).attempt <= k_max_skipped_attempts;
   while (giving_up_) {
     giving_up_ = job(index).state == JobState::retryable && retry(index) && start(index) &&
                  finish(index, run_name(job(index)),

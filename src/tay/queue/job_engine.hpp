@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "io/disk_reserve.hpp"
+#include "tay/queue/dependency_table.hpp"
 #include "tay/queue/error_log.hpp"
 #include "tay/queue/hold_file.hpp"
 #include "tay/queue/local_leases.hpp"
@@ -125,7 +126,7 @@ class JobEngine {
   std::optional<Index> first_ready_for(const JobDemand& demand);
   // The first available job of each task; with `and_queue`, of each of its queues at least.
   std::vector<Index> first_ready_of_each(bool and_queue);
-  // Whether the worker runs such jobs, and the job's lock and its queue's policy let it start now.
+  // Whether the worker runs such jobs, and its lock, its gate and its queue's policy let it start.
   bool may_run(const JobDemand& demand, const Job& job);
   bool has_long_list(const Job& job) const {
     return job.definition_nodes > k_max_sdk_items && long_lists_.contains(job.id);
@@ -325,6 +326,14 @@ class JobEngine {
   void unlist(Index job);
   void enter_indexes(Index job);
   void leave_indexes(Index job);
+  // Availability keys; see job_dependencies.cpp. Every change of a job lies between the next two.
+  void leave_dependency(const Job& job);
+  void enter_dependency(const Job& job);
+  bool is_admitted(const Job& job) const;
+  void apply_gate(const std::string& key);
+  void apply_gates();
+  // Follows the clock, and wakes the jobs of open gates. Returns their number.
+  Result<std::uint64_t> tend_gates(std::uint64_t max_jobs);
   Result<void> load_terms();
   Result<void> store_terms(const Event& insertion, JobTerms terms);
   Result<void> check_terms(Index index) const;
@@ -374,6 +383,7 @@ class JobEngine {
   Holds holds_;                                 // by a salvage
   std::unique_ptr<TermsFile> terms_;  // the writer syncs it, so its address must not change
   LockTable locks_;
+  DependencyTable dependencies_;
   std::set<std::pair<std::uint64_t, Index>> start_deadlines_;  // the listed jobs, by their expiry
   std::uint64_t missed_starts_ = 0;
   std::set<Id> long_lists_;  // the jobs whose arguments has_long_collection()

@@ -10,8 +10,8 @@ namespace varve::tay {
 
 namespace {
 
-// More than a definition needs besides its arguments and its two keys.
-constexpr std::size_t k_definition_frame_bytes = 320;
+// More than a definition needs besides its arguments, its worker and its queue.
+constexpr std::size_t k_definition_frame_bytes = 480;
 
 std::optional<std::uint64_t> time_of(std::uint64_t time) {
   return time == k_nil ? std::nullopt : std::optional(time);
@@ -56,11 +56,16 @@ Result<Bytes> encode_job_definition(const JobDefinition& definition) {
   if (!is_key(definition.worker_key) || !is_key(definition.queue_key)) {
     return bad_definition("a worker or queue key must be 1 to 255 bytes of UTF-8 without U+0000");
   }
+  if (!definition.availability_key.empty() && !is_name(definition.availability_key)) {
+    return bad_definition("an availability key must be 1 to 128 bytes of UTF-8 without U+0000");
+  }
   DefinitionFields fields;
   fields.args = args;
   fields.worker_key = definition.worker_key;
   fields.queue_key = definition.queue_key;
-  fields.max_attempts = definition.max_attempts;
+  fields.max_attempts = definition.retries_forever ? k_max_attempt : definition.max_attempts;
+  fields.retries_forever = definition.retries_forever;
+  fields.availability_key = definition.availability_key;
   fields.timeout_ms = definition.timeout_ms;
   fields.scheduled_at = definition.scheduled_at_ms.value_or(k_nil);
   if (fields.max_attempts == 0 || fields.max_attempts > k_max_attempt || fields.timeout_ms == 0 ||
@@ -122,6 +127,8 @@ JobInfo job_info(const Job& job, const DefinitionView& definition) {
   out.definition.max_attempts = job.max_attempts;
   out.definition.timeout_ms = definition.timeout_ms;
   out.definition.scheduled_at_ms = time_of(definition.scheduled_at);
+  out.definition.retries_forever = definition.retries_forever;
+  out.definition.availability_key = definition.availability_key;
   out.revision = job.revision;
   out.attempt = job.attempt;
   out.next_attempt = unless_zero(job.next_attempt);

@@ -8,7 +8,8 @@
 namespace varve::tay {
 
 bool JobEngine::is_listed(const Job& job) const {
-  return job.state != JobState::available || (!is_in_use(job.id) && !is_on_hold(holds_, job));
+  return job.state != JobState::available ||
+         (!is_in_use(job.id) && !is_on_hold(holds_, job) && is_admitted(job));
 }
 
 ReadyIndex JobEngine::make_index(ReadyIndex::Kind kind, std::optional<bool> long_lists) const {
@@ -186,7 +187,7 @@ bool JobEngine::may_run(const JobDemand& demand, const Job& one) {
   return (demand.all_tasks || demand.tasks.contains(jobs_.text(one.worker))) &&
          (demand.queues.empty() || demand.queues.contains(jobs_.text(one.queue))) &&
          (demand.takes_long_lists || !has_long_list(one)) && start_wait_ms(one) == 0 &&
-         !is_locked_out(one);
+         !is_locked_out(one) && is_admitted(one);
 }
 
 std::optional<JobEngine::Index> JobEngine::first_ready_for(const JobDemand& demand) {

@@ -141,7 +141,9 @@ bool has_wanted_error(const JobEngine& engine, const JobPage& page, JobEngine::I
 Result<std::string> job_state_line(const JobEngine& engine, JobEngine::Index index,
                                    bool int64_as_string) {
   VARVE_ASSIGN(const ByteSpan definition, engine.definition(index));
-  JobValues values{decode_definition(definition).value(), {}};
+  JobValues values{decode_definition(definition).value(),
+                   {},
+                   engine.jobs().unavailable_until(engine.job(index))};
   if (engine.epoch().result(index).length != 0) {
     VARVE_ASSIGN(values.result, engine.result(index));
   }

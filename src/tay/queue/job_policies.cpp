@@ -123,6 +123,7 @@ Result<void> JobEngine::load_policies() {
   std::ignore = renew_copied_file(writer_.owner().root(), k_holds_name, k_holds_stage_name);
   VARVE_ENSURE(!by_queue_ && !by_worker_);  // they would offer the held jobs
   apply_policies(stored);
+  apply_gates();
   return load_terms();
 }
 
@@ -140,6 +141,7 @@ Result<void> JobEngine::release_holds(std::span<const Index> jobs) {
     unlist(index);
     list(index);
   }
+  apply_gates();
   return {};
 }
 

@@ -286,6 +286,9 @@ Result<Json> JobProtocol::job_json(JobEngine::Index index, bool full) const {
     job.set("progress", *progress);
   }
   const Job& stored = engine_.job(index);
+  if (const std::uint64_t until = engine_.jobs().unavailable_until(stored); until != k_nil) {
+    job.set("unavailable_until", until);
+  }
   const std::optional<JobAttempt> current = current_attempt(stored);
   add_job_notes(job, stored, engine_.errors(), engine_.terms(), current ? &*current : nullptr);
   if (const Id* const holder = engine_.lock_holder(stored)) {
@@ -317,6 +320,12 @@ Json job_members(const JobCopy& copy, const std::optional<JobError>& error, bool
         .set("attempted_at", optional_json(info.attempted_at_ms))
         .set("completed_at", optional_json(info.completed_at_ms))
         .set("ended_at", copy.job.terminal_at == k_nil ? Json() : Json(copy.job.terminal_at));
+    if (definition.retries_forever) {
+      job.set("retries_forever", true);
+    }
+    if (!definition.availability_key.empty()) {
+      job.set("availability_key", definition.availability_key);
+    }
     if (error) {
       job.set("last_error", Json::object()
                                 .set("message", error->message)

@@ -98,7 +98,9 @@ Result<void> JobProtocol::record(const Ending& ending) {
   if (ending.again_now) {
     return engine_.retry(*index);
   }
-  plan_retry(ending.run);
+  if (ending.outcome != Outcome::dependency_unavailable) {  // then the gate decides
+    plan_retry(ending.run);
+  }
   return {};
 }
 
@@ -163,8 +165,13 @@ JobProtocol::Ending JobProtocol::ending_of(Request& request, const JobPeer::Run&
     }
     return {run, Outcome::interrupted, Failure::returned_error, {}, true};
   }
-  note_failure(run.job, reported_text(error, "type") + ": " + message,
-               reported_text(error, "traceback"));
+  const std::string type = reported_text(error, "type");
+  note_failure(run.job, type + ": " + message, reported_text(error, "traceback"));
+  if (type == "DependencyUnavailable") {
+    return {run, engine_.jobs().find(run.job)->has_availability_key
+                     ? Outcome::dependency_unavailable
+                     : Outcome::worker_failure};
+  }
   return {run, Outcome::worker_failure, Failure::raised};
 }
 

@@ -204,6 +204,10 @@ Result<ScheduleInfo> JobStore::schedule(const std::string& id,
   return impl_->transact_for([&]() -> Result<ScheduleInfo> {
     impl_->mutex.assume_held();
     VARVE_TRY(impl_->engine.require_store_v2("schedules"));
+    if (definition.job.scheduled_at_ms) {
+      return fail(ErrorCode::invalid_argument, "invalid_schedule",
+                  "the jobs of a schedule cannot have a time of their own; set the start instead");
+    }
     VARVE_TRY(impl_->start_timer());
     return impl_->scheduler.put(id, definition);
   });

@@ -120,8 +120,9 @@ void JobEngine::note_crash(const Job& one) {
 
 bool JobEngine::keeps_its_turn(const Job& one) const {
   const bool waits = one.state == JobState::retryable || one.state == JobState::available;
-  return waits && one.attempted_at != k_nil && lock_of(one) != nullptr &&
-         !is_on_hold(holds_, one) &&
+  // A closed gate may wait for a later job of the same lock.
+  return waits && !one.has_availability_key && one.attempted_at != k_nil &&
+         lock_of(one) != nullptr && !is_on_hold(holds_, one) &&
          errors_.find_times(NoteType::crashes, one.id) ==
              std::vector<std::uint64_t>{one.attempted_at, 1};
 }

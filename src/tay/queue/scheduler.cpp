@@ -51,16 +51,17 @@ Scheduler::Scheduler(JobEngine& engine) : engine_(engine) {
     ScheduleInfo found = stored_schedule_info(id, schedule);
     entry.definition = std::move(found.definition);
     entry.problem = std::move(found.problem);
-    if (const auto runnable = entry.problem.empty() ? prepare(entry) : Result<void>(); !runnable) {
+    if (const auto runnable = entry.problem.empty() ? prepare(entry, true) : Result<void>();
+        !runnable) {
       entry.problem = runnable.error().message;
     }
   }
   check_at_ = entries_.empty() ? k_nil : 0;
 }
 
-Result<void> Scheduler::prepare(Entry& entry) {
+Result<void> Scheduler::prepare(Entry& entry, bool is_stored) {
   VARVE_ASSIGN(entry.job, encode_job_definition(entry.definition.job));
-  VARVE_ASSIGN(entry.rule, Recurrence::of(entry.definition));
+  VARVE_ASSIGN(entry.rule, Recurrence::of(entry.definition, is_stored));
   return {};
 }
 
@@ -204,14 +205,16 @@ Result<void> Scheduler::follow_start(const std::string& id, const Entry& entry,
 Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinition& definition,
                                     const ScheduleStart& start, const JobTerms& terms) {
   VARVE_TRY(engine_.require_store_v2("schedules"));
-  if (definition.job.scheduled_at_ms) {
+  if (definition.job_delay_ms > k_time_max) {
     return fail(ErrorCode::invalid_argument, "invalid_schedule",
-                "the jobs of a schedule cannot have a time of their own; set the start instead");
+                "the delay of a schedule's jobs must be below 2^63 milliseconds");
   }
+  const auto old = entries_.find(id);
   Entry entry;
   entry.definition = definition;
   entry.definition.start_at_ms.reset();
-  VARVE_TRY(prepare(entry));
+  VARVE_TRY(
+      prepare(entry, old != entries_.end() && old->second.definition.cron == definition.cron));
   VARVE_TRY(engine_.check_size(engine_.prepare(derived_job_id("schedule", id), entry.job)));
   VARVE_ASSIGN(const Bytes map, encode_schedule_definition(definition));
   VARVE_TRY(engine_.terms().load());
@@ -219,7 +222,6 @@ Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinit
     VARVE_TRY(engine_.terms().put(derived_job_id("terms", id), k_of_schedule, terms));
     VARVE_TRY(engine_.terms().sync());  // the log may have nothing to commit
   }
-  const auto old = entries_.find(id);
   const bool is_active =
       old != entries_.end() && old->second.rule && stored(id).cancelled_at == k_nil;
   if (is_active && encode_schedule_definition(old->second.definition) == map) {
@@ -272,6 +274,40 @@ Result<ScheduleInfo> Scheduler::cancel(const std::string& id) {
   return info(id);
 }
 
+JobId Scheduler::due_job_id(const std::string& id, const Entry& entry, std::uint64_t now) const {
+  const std::uint64_t due = stored(id).next_at;
+  const bool each = entry.definition.catch_up == CatchUp::all;
+  const std::uint64_t latest = each ? due : entry.rule->latest(now, due);
+  // Release 0.9 derived the id in this way, from the latest due time at its delivery.
+  const auto own_id = [&id](std::uint64_t time) {
+    return derived_job_id("schedule", std::to_string(time) + ':' + id);
+  };
+  for (const std::uint64_t time : {due, latest}) {
+    if (engine_.jobs().find(own_id(time)) != nullptr) {
+      return own_id(time);
+    }
+  }
+  const JobId shared = derived_job_id("tay-schedule-occurrence-v1", id + ':' + std::to_string(due));
+  // A job that caught up while the clock was ahead stands for a later due time.
+  const Job* const earlier = engine_.jobs().find(shared);
+  const bool is_of_wrong_clock = !each && earlier != nullptr && earlier->inserted_at > now &&
+                                 entry.rule->latest(earlier->inserted_at, due) != due;
+  return is_of_wrong_clock ? own_id(latest) : shared;
+}
+
+Result<void> Scheduler::insert_job(const std::string& id, const Entry& entry, const JobId& job_id) {
+  Bytes delayed;
+  if (const auto delay_ms = entry.definition.job_delay_ms) {
+    JobDefinition definition = entry.definition.job;
+    definition.scheduled_at_ms = std::min(stored(id).next_at + *delay_ms, k_time_max);
+    VARVE_ASSIGN(delayed, encode_job_definition(definition));
+  }
+  NewJob job = engine_.prepare(job_id, delayed.empty() ? entry.job : delayed);
+  job.terms = terms_of(id);
+  VARVE_TRY(engine_.with_space([&] { return engine_.insert(job); }));
+  return {};
+}
+
 // A refused write may compact the store, so no reference into the engine is kept across one.
 Result<bool> Scheduler::deliver(const std::string& id, Entry& entry, std::uint64_t now) {
   const ScheduleDefinition& definition = entry.definition;
@@ -299,16 +335,13 @@ Result<bool> Scheduler::deliver(const std::string& id, Entry& entry, std::uint64
   if (!skips && live != 0 && definition.overlap != Overlap::allow) {
     return false;
   }
-  const std::uint64_t slot = each ? due : entry.rule->latest(now, due);
-  const JobId job_id = derived_job_id("schedule", std::to_string(slot) + ':' + id);
+  const JobId job_id = due_job_id(id, entry, now);
   if (const Job* const earlier = engine_.jobs().find(job_id)) {
     if (earlier->inserted_at > now) {
       entry.problem = k_clock_was_ahead;
     }
   } else if (!skips) {
-    NewJob job = engine_.prepare(job_id, entry.job);
-    job.terms = terms_of(id);
-    VARVE_TRY(engine_.with_space([&] { return engine_.insert(job); }));
+    VARVE_TRY(insert_job(id, entry, job_id));
   }
   Json fields = Json::object();
   fields.set("due_at", due).set("next_at", *next);

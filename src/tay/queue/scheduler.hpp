@@ -4,7 +4,7 @@
 // A delivery is two records: the job, whose id derives from the schedule and the due time, and then
 // the schedule's next due time. After a crash between them the delivery is repeated, finds its job
 // and inserts no second one. The next due time is stored, so setting the clock back repeats none.
-// A job that catches up stands for the latest due time, and leaves the earlier ids unused.
+// The id is the one that the original engine derives, so the two may also take turns.
 #pragma once
 
 #include <map>
@@ -58,10 +58,13 @@ class Scheduler {
     std::set<JobId> lingering;  // its jobs that have ended, but may still run on a worker
   };
 
-  static Result<void> prepare(Entry& entry);
+  static Result<void> prepare(Entry& entry, bool is_stored);
   const Schedule& stored(const std::string& id) const;
   ScheduleInfo info(const std::string& id) const;
   Result<void> record(Schema2Type type, const std::string& id, std::uint64_t at, Json fields);
+  // The id of the job for the stored due time; that job may exist.
+  JobId due_job_id(const std::string& id, const Entry& entry, std::uint64_t now) const;
+  Result<void> insert_job(const std::string& id, const Entry& entry, const JobId& job_id);
   // False if the due time has to wait for an earlier job.
   Result<bool> deliver(const std::string& id, Entry& entry, std::uint64_t now);
   // Whether a schedule with this start would have the stored next due time.

@@ -14,6 +14,9 @@ namespace varve::tay {
 
 namespace {
 
+// Of a gate in the tree `schedules`, before its availability key.
+constexpr std::string_view k_gate_key_prefix("\0availability:", 14);
+
 class CheckpointLoader {
  public:
   CheckpointLoader(const Snapshot& snapshot, const ExamineRequest& request,
@@ -212,7 +215,10 @@ class CheckpointLoader {
   std::optional<Refusal> take_other(const IndexedRecord& record, const DecodedRecord& found,
                                     SegmentPlace place) {
     const bool is_result = record.tree == IndexTree::results;
-    const Schema2Type type = is_result ? Schema2Type::result : Schema2Type::schedule_membership;
+    const bool is_gate = !is_result && base::as_text(record.key).starts_with(k_gate_key_prefix);
+    const Schema2Type type = is_result ? Schema2Type::result
+                             : is_gate ? Schema2Type::gate
+                                       : Schema2Type::schedule_membership;
     if (Schema2Type{found.header.type} != type || found.header.schema != k_schema2) {
       return unexpected_type();
     }
@@ -220,11 +226,12 @@ class CheckpointLoader {
     if (const auto fault = decode_schema2(type, found.payload, request_.budgets.event, decoded)) {
       return payload_refusal(*fault);
     }
-    if (!std::ranges::equal(record.key, is_result ? ByteSpan(decoded.job_id)
-                                                  : base::as_bytes(decoded.schedule_id))) {
+    const ByteSpan key = ByteSpan(record.key).subspan(is_gate ? k_gate_key_prefix.size() : 0);
+    const std::string_view name = is_gate ? decoded.availability_key : decoded.schedule_id;
+    if (!std::ranges::equal(key, is_result ? ByteSpan(decoded.job_id) : base::as_bytes(name))) {
       return contradiction();
     }
-    if (!is_result) {
+    if (type == Schema2Type::schedule_membership) {
       out_.epoch.restore(decoded.schedule_id, decoded.schedule);
     } else if (!out_.epoch.apply(decoded, record.sequence, place, found.payload, out_.jobs)) {
       return complete_ ? std::optional(contradiction()) : std::nullopt;

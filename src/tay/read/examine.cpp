@@ -31,15 +31,23 @@ void judge_retained(const Examination& found, const ExamineRequest& request,
 }
 
 // The default budgets of the original engine: all three in a Store v1, whose last reader is release
-// 1.4, and that of bytes in a Store v2, where results count too unless an index holds them.
+// 1.4, and that of bytes in a Store v2. There the gates count too, the results unless an index
+// holds them, and a reserve for each live job's result if the engine has a listener.
 const char* exceeded_engine_budget(const Snapshot& snapshot, const Examination& found) {
   Budgets engine;
   engine.retained_bytes = 268'435'456;
   if (!snapshot.v2) {
     engine.retained_jobs = 100'000;
     engine.retained_nodes = 2'000'000;
-  } else if (!snapshot.v2->is_checkpoint()) {
-    engine.retained_bytes -= std::min(engine.retained_bytes, found.epoch.result_bytes());
+  } else {
+    constexpr std::uint64_t k_result_reserve_bytes = 2'101'248;
+    constexpr std::uint64_t k_gate_bytes = 1024;
+    std::uint64_t other_bytes = found.jobs.live().jobs * k_result_reserve_bytes +
+                                (snapshot.v2->is_checkpoint() ? 0 : found.epoch.result_bytes());
+    for (const auto& [key, gate] : found.jobs.gates()) {
+      other_bytes += k_gate_bytes + 2 * key.size();
+    }
+    engine.retained_bytes -= std::min(engine.retained_bytes, other_bytes);
   }
   return engine.retained_bytes == 0 ? "retained_bytes" : exceeded_budget(found.jobs, engine);
 }
@@ -74,12 +82,13 @@ void judge_for_engine(const Snapshot& snapshot, const ExamineRequest& request, E
     }
   }
   if (const char* const limit = exceeded_engine_budget(snapshot, out)) {
-    Refusal refusal = semantic_refusal(
-        RefusalKind::resource_limit, limit,
-        "the live jobs and results exceed the default budgets of the original engine");
-    refusal.unit = "store";
-    Finding finding = to_finding(refusal);
-    finding.severity = Severity::warning;
+    Finding finding = to_finding(semantic_refusal(RefusalKind::resource_limit, limit, {}));
+    finding.message = snapshot.v2
+                          ? "the original engine needs more than its default max_state_bytes to "
+                            "serve this many live jobs and results; Varve has no such limit"
+                          : "the live jobs exceed the default budgets of the original engine";
+    finding.unit = "store";
+    finding.severity = Severity::note;
     request.warned(finding);
   }
 }

@@ -100,7 +100,8 @@ Result<void> for_each_job(
                     "a job's definition or result changed while the store was being read",
                     snapshot.path);
       }
-      VARVE_ASSIGN(const bool more, take(index, {*definition, result}));
+      VARVE_ASSIGN(const bool more,
+                   take(index, {*definition, result, found.jobs.unavailable_until(job)}));
       if (!more) {
         return {};
       }
@@ -150,6 +151,11 @@ void add_job_row(const Job& job, const JobValues& values, BatchBuilder& row, boo
       row.add_bytes(k_state_result_json, value_json(values.result));
     }
   }
+  number(k_state_retries_forever, job.retries_forever ? 1 : 0);
+  if (job.has_availability_key) {
+    row.add_bytes(k_state_availability_key, definition.availability_key);
+  }
+  unless(k_state_unavailable_until, values.unavailable_until, k_nil);
   row.end_row();
 }
 

@@ -13,7 +13,8 @@ namespace varve::tay {
 // The views are valid during the call that receives them.
 struct JobValues {
   DefinitionView definition;
-  ByteSpan result;  // one encoded value; empty if the job has none
+  ByteSpan result;                          // one encoded value; empty if the job has none
+  std::uint64_t unavailable_until = k_nil;  // see JobTable
 };
 
 // Calls `take(index, values)` for each index of JobTable::jobs() in `order`, until it returns

@@ -96,6 +96,9 @@ const Schema& state_schema() {
        .nullable = true,
        .computed = true,
        .role = ColumnRole::derived},
+      {"retries_forever", boolean},
+      {"availability_key", text, true},
+      {"unavailable_until", uint64, true},
   }};
   return schema;
 }
@@ -150,9 +153,21 @@ void render_state(const Batch& batch, const RenderOptions& options, std::string&
     if (options.payload == PayloadForm::json) {
       append_stored_value(line, "args", batch.columns[k_state_args].bytes(row));
     }
-    const Column& result = batch.columns[k_state_result];
-    if (result.layout != Column::Layout::absent && !result.is_null(row)) {
-      append_stored_value(line, "result", result.bytes(row));
+    const auto has = [&](StateColumn column) {
+      return batch.columns[column].layout != Column::Layout::absent &&
+             !batch.columns[column].is_null(row);
+    };
+    if (has(k_state_result)) {
+      append_stored_value(line, "result", batch.columns[k_state_result].bytes(row));
+    }
+    if (has(k_state_retries_forever) &&
+        batch.columns[k_state_retries_forever].value<std::uint8_t>(row) != 0) {
+      line.column(batch, k_state_retries_forever, row);
+    }
+    for (const StateColumn column : {k_state_availability_key, k_state_unavailable_until}) {
+      if (has(column)) {
+        line.column(batch, column, row);
+      }
     }
     line.end_line();
   }

@@ -50,6 +50,9 @@ enum StateColumn : std::size_t {
   k_state_result,       // one encoded value; null if the job has none
   k_state_args_json,    // computed
   k_state_result_json,  // computed
+  k_state_retries_forever,
+  k_state_availability_key,
+  k_state_unavailable_until,
 };
 const Schema& state_schema();
 

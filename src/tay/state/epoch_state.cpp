@@ -43,6 +43,9 @@ void deliver(const std::optional<std::string>& job_id, const JobTable& jobs, Sch
 
 bool EpochState::apply(const Schema2Record& record, std::uint64_t sequence, SegmentPlace place,
                        ByteSpan payload, JobTable& jobs) {
+  if (record.type == Schema2Type::gate) {
+    return jobs.add_gate(record.availability_key, record.gate);
+  }
   if (is_zero(record.job_id)) {
     if (invalid_member_sequence_ == 0 && !has_valid_members(record.schedule)) {
       invalid_member_sequence_ = sequence;

@@ -127,6 +127,7 @@ void JobTable::remove(std::uint32_t index) {
   charged_nodes_ -= job.charge_nodes();
   release_text(job.queue);
   release_text(job.worker);
+  availability_keys_.erase(job.id);
 }
 
 void JobTable::release_text(std::uint32_t key) {
@@ -187,6 +188,9 @@ bool JobTable::add(Job job, ByteSpan definition, std::string_view queue_key,
   if (keep_definitions_) {
     keep(job, definition);
   }
+  if (job.has_availability_key) {
+    availability_keys_.emplace(job.id, decode_definition(definition).value().availability_key);
+  }
   jobs_.push_back(job);
   slot = {mark, static_cast<std::uint32_t>(jobs_.size())};
   ++states_[static_cast<std::size_t>(job.state)];
@@ -207,6 +211,11 @@ void JobTable::change_state(Job& job, JobState to) {
     is_terminal(to) ? live_.remove(job) : live_.add(job);
   }
   job.state = to;
+}
+
+std::uint64_t JobTable::unavailable_until(const Job& job) const {
+  const auto gate = job.has_availability_key ? gates_.find(availability_key(job)) : gates_.end();
+  return gate == gates_.end() || gate->second.is_open ? k_nil : gate->second.retry_at;
 }
 
 std::vector<std::uint32_t> JobTable::sorted() const {

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "tay/payload/event.hpp"
+#include "tay/payload/schema2.hpp"
 #include "varve/tay_job.hpp"
 #include "varve/tay_options.hpp"
 
@@ -33,8 +35,10 @@ struct Job {
   std::uint32_t next_attempt = 0;
   std::uint32_t max_attempts = 0;
   JobState state = JobState::scheduled;
-  std::uint8_t diagnostic = 0;  // its code; 0 for nil
-  bool may_reuse_id = false;    // not stored: see JobEngine::run_name()
+  std::uint8_t diagnostic = 0;    // its code; 0 for nil
+  bool may_reuse_id : 1 = false;  // not stored: see JobEngine::run_name()
+  bool retries_forever : 1 = false;
+  bool has_availability_key : 1 = false;  // see JobTable::availability_key()
 
   std::uint64_t available_sequence = 0;
   std::uint64_t attempted_at = k_nil;
@@ -50,6 +54,13 @@ struct Job {
   std::uint32_t queue = 0;  // see JobTable::text
   std::uint32_t worker = 0;
 
+  void take_from(const DefinitionView& definition) {
+    max_attempts = definition.max_attempts;
+    retries_forever = definition.retries_forever;
+    has_availability_key = !definition.availability_key.empty();
+    definition_length = static_cast<std::uint32_t>(definition.bytes.size());
+    definition_nodes = static_cast<std::uint32_t>(definition.nodes);
+  }
   std::uint64_t charge_bytes() const {
     return 2 * std::uint64_t{definition_length} + 64 * std::uint64_t{definition_nodes} + 2048;
   }
@@ -108,6 +119,9 @@ struct RetryInterval {
 };
 RetryInterval retry_interval(std::uint32_t attempt, std::uint64_t at);
 
+// The attempt that follows when the job's current run ends in this way; 0 if the job ends too.
+std::uint32_t attempt_after(const Job& job, Outcome outcome);
+
 // Where an event stands. In v1 revision and order both are the record's sequence; in Store v2 they
 // are the logical revision and the availability order.
 struct EventPlace {
@@ -165,6 +179,18 @@ class JobTable {
     return ByteSpan(chunks_[job.definition_segment])
         .subspan(job.definition_offset, job.definition_length);
   }
+  // Of a job that has one. Valid until the job is removed.
+  const std::string& availability_key(const Job& job) const {
+    return availability_keys_.at(job.id);
+  }
+  // apply() keeps them up to date. A key may lack its gate, which then counts as open.
+  const AvailabilityGates& gates() const { return gates_; }
+  // When the closed gate of the job's key admits the next run; k_nil if it has no closed gate.
+  std::uint64_t unavailable_until(const Job& job) const;
+  // As a gate's record does; false if the key has a gate already.
+  bool add_gate(std::string_view key, const AvailabilityGate& gate) {
+    return gates_.try_emplace(std::string(key), gate).second;
+  }
   // The indexes of all jobs, sorted by id.
   std::vector<std::uint32_t> sorted() const;
 
@@ -208,6 +234,7 @@ class JobTable {
   std::uint32_t intern(std::string_view text, std::uint32_t& recent);
   void release_text(std::uint32_t key);
   void change_state(Job& job, JobState to);
+  void update_gate(const Job& job, const Event& event);
 
   JobList jobs_;
   std::vector<Slot> slots_;  // a power of two of them
@@ -222,6 +249,8 @@ class JobTable {
   std::unordered_map<std::string, std::uint32_t, TextHash, std::equal_to<>> text_index_;
   std::vector<std::uint32_t> text_uses_;
   std::vector<std::uint32_t> free_texts_;
+  std::map<Id, std::string> availability_keys_;
+  AvailabilityGates gates_;
   std::uint32_t recent_queue_ = 0;
   std::uint32_t recent_worker_ = 0;
 };

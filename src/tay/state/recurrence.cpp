@@ -73,7 +73,8 @@ std::optional<unsigned> cron_value(std::string_view text, const CronRange& range
 }
 
 // `*`, `A` or `A-B`, each with an optional `/STEP`. `A/STEP` runs to the end of the range.
-bool add_cron_item(std::string_view item, const CronRange& range, CronRule::Field& out) {
+bool add_cron_item(std::string_view item, const CronRange& range, bool is_stored,
+                   CronRule::Field& out) {
   const std::size_t slash = item.find('/');
   const bool stepped = slash != std::string_view::npos;
   const auto step = stepped ? base::whole_number<unsigned>(item.substr(slash + 1)) : 1U;
@@ -86,17 +87,21 @@ bool add_cron_item(std::string_view item, const CronRange& range, CronRule::Fiel
                ? 7U
                : cron_value(item.substr(dash + 1), range);
   }
-  if (!step || *step == 0 || *step > range.last + 1 || !first || !last || *first > *last) {
+  if (!step || *step == 0 || (*step > range.last + 1 && !is_stored) || !first || !last ||
+      *first > *last) {
     return false;
   }
-  for (unsigned value = *first; value <= *last; value += *step) {
+  for (unsigned value = *first; value <= *last; value += std::min(*step, range.last + 1)) {
     out.values.set(value);
   }
   return true;
 }
 
-Result<void> parse_cron(const std::string& expression, CronRule& out) {
+Result<void> parse_cron(const std::string& expression, bool is_stored, CronRule& out) {
   std::string text = expression;
+  if (is_stored) {
+    std::erase(text, '+');
+  }
   for (char& letter : text) {
     letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
   }
@@ -118,7 +123,8 @@ Result<void> parse_cron(const std::string& expression, CronRule& out) {
     out.fields[i].starred = words[i].starts_with('*');
     std::istringstream items(words[i] + ',');
     for (std::string item; std::getline(items, item, ',');) {
-      if (!add_cron_item(item, k_cron_ranges[i], out.fields[i])) {
+      if (!(is_stored && item.empty()) &&
+          !add_cron_item(item, k_cron_ranges[i], is_stored, out.fields[i])) {
         return bad_recurrence("'" + words[i] + "' is not a valid " + k_cron_ranges[i].name +
                               " in a cron expression");
       }
@@ -225,7 +231,7 @@ std::optional<CronInstant> next_cron_time(const CronRule& rule, CronInstant afte
 
 }  // namespace
 
-Result<Recurrence> Recurrence::of(const ScheduleDefinition& definition) {
+Result<Recurrence> Recurrence::of(const ScheduleDefinition& definition, bool is_stored) {
   if (definition.cron.empty() == (definition.every_ms == 0) || definition.every_ms > k_time_max) {
     return bad_recurrence("a schedule needs either a cron expression or a positive interval");
   }
@@ -234,7 +240,7 @@ Result<Recurrence> Recurrence::of(const ScheduleDefinition& definition) {
   out.every_ms_ = definition.every_ms;
   if (!definition.cron.empty()) {
     CronRule rule;
-    VARVE_TRY(parse_cron(definition.cron, rule));
+    VARVE_TRY(parse_cron(definition.cron, is_stored, rule));
     rule.zone = zone;
     out.cron_ = std::make_shared<const CronRule>(rule);
   }

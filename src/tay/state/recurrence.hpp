@@ -21,7 +21,9 @@ struct CronRule;
 class Recurrence {
  public:
   // ErrorCode::invalid_argument, reason `invalid_schedule`.
-  static Result<Recurrence> of(const ScheduleDefinition& definition);
+  // A schedule that `is_stored` may also have the likely mistakes that the original engine accepts
+  // in a cron expression: a step beyond its range, an empty item, or a plus sign.
+  static Result<Recurrence> of(const ScheduleDefinition& definition, bool is_stored = false);
 
   // The first due time of a schedule that is registered at `now`.
   std::optional<std::uint64_t> first(std::uint64_t now, std::optional<std::uint64_t> start) const;

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The table of section 15. Each function either applies its event as a whole or changes nothing.
+#include <algorithm>
+
 #include "tay/state/job_table.hpp"
 
 namespace varve::tay {
@@ -27,24 +29,14 @@ bool may_finish(const Job& job, const Event& event) {
   if (job.state != JobState::executing || event.token != job.execution) {
     return false;
   }
-  auto disposition = Disposition::retryable;
-  std::uint32_t next_attempt = job.attempt;
-  switch (static_cast<Outcome>(event.outcome)) {
-    case Outcome::success:
-      disposition = Disposition::completed;
-      next_attempt = 0;
-      break;
-    case Outcome::interrupted:
-      break;
-    default:
-      if (job.attempt < job.max_attempts) {
-        next_attempt = job.attempt + 1;
-      } else {
-        disposition = Disposition::discarded;
-        next_attempt = 0;
-      }
-      break;
+  const auto outcome = static_cast<Outcome>(event.outcome);
+  if (outcome == Outcome::dependency_unavailable && !job.has_availability_key) {
+    return false;
   }
+  const std::uint32_t next_attempt = attempt_after(job, outcome);
+  const Disposition disposition = outcome == Outcome::success ? Disposition::completed
+                                  : next_attempt == 0         ? Disposition::discarded
+                                                              : Disposition::retryable;
   if (event.disposition != static_cast<std::uint8_t>(disposition) ||
       event.attempt != next_attempt) {
     return false;
@@ -114,6 +106,32 @@ void retry(Job& job, const Event& event, const EventPlace& place) {
 
 }  // namespace
 
+std::uint32_t attempt_after(const Job& job, Outcome outcome) {
+  if (outcome == Outcome::success) {
+    return 0;
+  }
+  if (outcome == Outcome::interrupted) {
+    return job.attempt;
+  }
+  if (outcome == Outcome::dependency_unavailable || job.retries_forever) {
+    return std::min(job.attempt + 1, job.max_attempts);
+  }
+  return job.attempt < job.max_attempts ? job.attempt + 1 : 0;
+}
+
+// Section 20.2. Nothing else changes a gate.
+void JobTable::update_gate(const Job& job, const Event& event) {
+  if (!job.has_availability_key) {
+    return;
+  }
+  const auto outcome = static_cast<Outcome>(event.outcome);
+  if (event.type == EventType::inserted || outcome == Outcome::success) {
+    gates_[availability_key(job)] = {};
+  } else if (outcome == Outcome::dependency_unavailable) {
+    gates_[availability_key(job)] = {.is_open = false, .retry_at = event.due_at};
+  }
+}
+
 bool JobTable::insert(const Event& event, const EventPlace& place) {
   Job job;
   job.id = event.job_id;
@@ -124,12 +142,14 @@ bool JobTable::insert(const Event& event, const EventPlace& place) {
   job.eligible_at = event.due_at;
   job.available_sequence = job.state == JobState::available ? place.order : 0;
   job.inserted_at = event.at;
-  job.max_attempts = event.definition.max_attempts;
+  job.take_from(event.definition);
   job.definition_segment = place.segment;
   job.definition_offset = place.definition_offset;
-  job.definition_length = static_cast<std::uint32_t>(event.definition.bytes.size());
-  job.definition_nodes = static_cast<std::uint32_t>(event.definition.nodes);
-  return add(job, event.definition.bytes, event.definition.queue_key, event.definition.worker_key);
+  if (!add(job, event.definition.bytes, event.definition.queue_key, event.definition.worker_key)) {
+    return false;
+  }
+  update_gate(job, event);
+  return true;
 }
 
 bool JobTable::apply(const Event& event, const EventPlace& place) {
@@ -161,6 +181,7 @@ bool JobTable::apply(const Event& event, const EventPlace& place) {
       if (!may_finish(*job, event)) return false;
       change_state(*job, state_after_finish(event));
       finish(*job, event);
+      update_gate(*job, event);
       break;
     case EventType::cancelled:
       if (!may_cancel(*job, event)) return false;

@@ -134,6 +134,9 @@ std::optional<Refusal> V2Judge::schema2(const RecordHeader& header, SegmentPlace
     return std::nullopt;
   }
   applied_ = state_.apply(record, header.sequence, place, payload, jobs_);
+  if (!applied_ && record.type == Schema2Type::gate) {
+    return not_allowed("duplicate_availability_checkpoint", "the record's key has a gate already");
+  }
   return applied_ ? std::nullopt
                   : not_allowed("invalid_transition",
                                 "the state of its job or schedule does not allow the record");

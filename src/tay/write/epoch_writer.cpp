@@ -49,6 +49,11 @@ std::uint32_t job_checksum(const Job& job, ByteSpan definition, std::uint32_t be
       definition, before);
 }
 
+std::uint32_t gate_checksum(std::string_view key, const AvailabilityGate& gate,
+                            std::uint32_t before) {
+  return content_checksum({}, {gate.is_open ? 1U : 0U, gate.retry_at}, base::as_bytes(key), before);
+}
+
 }  // namespace
 
 Result<void> check_retention(std::chrono::minutes retention) {
@@ -130,6 +135,15 @@ Result<void> BaseWriter::add_schedules(const Schedules& schedules) {
   return {};
 }
 
+Result<void> BaseWriter::add_gates(const AvailabilityGates& gates) {
+  for (const auto& [key, gate] : gates) {
+    checksum_ = gate_checksum(key, gate, checksum_);
+    encode_gate(key, gate, payload_);
+    VARVE_TRY(add(static_cast<std::uint8_t>(Schema2Type::gate), k_schema2));
+  }
+  return {};
+}
+
 Result<void> BaseWriter::add_result(const Job& job, std::uint64_t at, ByteSpan result) {
   checksum_ = content_checksum(job.id, {job.revision, at}, result, checksum_);
   encode_job_result(job.id, job.revision, at, result, payload_);
@@ -144,7 +158,7 @@ Result<void> BaseWriter::seal(Manifest& manifest) {
   return {};
 }
 
-Result<void> write_base(SegmentSeries& out, const EpochState& state,
+Result<void> write_base(SegmentSeries& out, const EpochState& state, const AvailabilityGates& gates,
                         std::vector<std::uint32_t> order, const VisitBaseJobs& visit,
                         Manifest& manifest) {
   BaseWriter writer(out);
@@ -152,6 +166,7 @@ Result<void> write_base(SegmentSeries& out, const EpochState& state,
     return writer.add_job(job, definition);
   }));
   VARVE_TRY(writer.add_schedules(state.schedules()));
+  VARVE_TRY(writer.add_gates(gates));
   std::erase_if(order, [&](std::uint32_t index) { return state.result(index).length == 0; });
   VARVE_TRY(visit(order, [&](std::uint32_t index, const Job& job, ByteSpan, ByteSpan result) {
     return writer.add_result(job, state.result(index).at, result);
@@ -228,7 +243,9 @@ bool EpochBuilder::read_back(const RecordHeader& header, SegmentPlace place, Byt
       const auto given = unread_schedules_.extract(std::string(record.schedule_id));
       return given && given.mapped() == record.schedule;
     }
-    if (in_base) {
+    if (in_base && record.type == Schema2Type::gate) {
+      read_checksum_ = gate_checksum(record.availability_key, record.gate, read_checksum_);
+    } else if (in_base) {
       read_checksum_ =
           content_checksum(id, {record.expected_revision, record.at}, value, read_checksum_);
     }
@@ -343,7 +360,8 @@ Result<NewEpoch> write_epoch(io::Directory& epochs, Manifest manifest, const Job
       const Job& job = jobs.jobs()[index];
       VARVE_TRY(out.add_job(job, jobs.definition(job)));
     }
-    return out.add_schedules(state.schedules());
+    VARVE_TRY(out.add_schedules(state.schedules()));
+    return out.add_gates(jobs.gates());
   };
   VARVE_TRY(builder.add_base(fill));
   VARVE_TRY(builder.verify([](const EpochBuilder::Value&) {}));

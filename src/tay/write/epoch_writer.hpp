@@ -36,17 +36,18 @@ using TakeBaseJob =
 using VisitBaseJobs =
     std::function<Result<void>(std::span<const std::uint32_t> order, const TakeBaseJob& take)>;
 
-// Encodes a base: first the jobs, then the schedules, then the results, each sorted by id.
+// Encodes a base: the jobs, the schedules, the gates and then the results, each sorted by key.
 class BaseWriter {
  public:
   explicit BaseWriter(SegmentSeries& out) : out_(out) {}
   Result<void> add_job(const Job& job, ByteSpan definition);
   Result<void> add_schedules(const Schedules& schedules);
+  Result<void> add_gates(const AvailabilityGates& gates);
   Result<void> add_result(const Job& job, std::uint64_t at, ByteSpan result);
   // Records the base and the start of the tail in `manifest`.
   Result<void> seal(Manifest& manifest);
 
-  // Of the jobs and results as they were given, not of their encoding.
+  // Of the jobs, gates and results as they were given, not of their encoding.
   std::uint32_t checksum() const { return checksum_; }
   const Schedules& schedules() const { return schedules_; }
 
@@ -59,9 +60,9 @@ class BaseWriter {
   Schedules schedules_;
 };
 
-// Writes and seals a base: the snapshots of `order`, the schedules, then the results. Records the
-// base and the start of the tail in `manifest`.
-Result<void> write_base(SegmentSeries& out, const EpochState& state,
+// Writes and seals a base: the snapshots of `order`, the schedules, the gates, then the results.
+// Records the base and the start of the tail in `manifest`.
+Result<void> write_base(SegmentSeries& out, const EpochState& state, const AvailabilityGates& gates,
                         std::vector<std::uint32_t> order, const VisitBaseJobs& visit,
                         Manifest& manifest);
 

@@ -106,7 +106,7 @@ TEST_F(Epochs, ResultsBelongToCompletedJobs) {
     EXPECT_EQ(verdict_on(plain(base, tail)), "damaged invalid_transition");
   }
   EXPECT_EQ(verdict_on(plain(base, {job_result(1, blob(v2_id(1)))})), "damaged invalid_event");
-  EXPECT_EQ(verdict_on(plain(base, {{15, 2, nil()}})), "unknown unknown_event_type");
+  EXPECT_EQ(verdict_on(plain(base, {{16, 2, nil()}})), "unknown unknown_event_type");
   EXPECT_EQ(verdict_on(plain(base, {{10, 3, nil()}})), "unknown unsupported_payload_schema");
 }
 
@@ -263,6 +263,51 @@ TEST_F(Epochs, AnIndexThatContradictsItselfIsDamaged) {
   EXPECT_EQ(
       after([](Builder&, Trees& trees, const Links&) { trees["work"].fields["new"] = nil(); }),
       "unknown index_not_understood");
+}
+
+TEST_F(Epochs, AReferenceListsItsIndexFileOnlyIfItHasAnEpoch) {
+  const auto with_child = [&](const std::function<void(Link&, const Link&)>& change) {
+    return verdict_on(indexed_store(fresh(), [&](Builder& store, auto& trees, const auto& old) {
+      Link child = store.leaf({{id_bytes(1), old[4]}});
+      change(child, old[4]);
+      trees["results"] = store.branch({child});
+    }));
+  };
+  const auto list_only_segment = [](Link& child, const Link& record) {
+    child.fields["objects"] = list_of({blob(*record.objects.begin())});
+  };
+  EXPECT_EQ(with_child([&](Link& child, const Link& record) {
+              child.fields.erase("epoch");
+              list_only_segment(child, record);
+            }),
+            "clean");
+  EXPECT_EQ(with_child(list_only_segment), "damaged index_objects");
+  EXPECT_EQ(with_child([](Link& child, const Link&) { child.fields.erase("epoch"); }),
+            "damaged index_objects");
+  EXPECT_EQ(with_child([](Link& child, const Link&) { child.fields["live_bytes"] = list_of({}); }),
+            "damaged index_live_bytes");
+}
+
+TEST_F(Epochs, ARetentionOfZeroBecomesAnHour) {
+  Builder store(fresh());
+  store.begin_epoch({});
+  store.manifest.retention_hours = 0;
+  const std::string path = store.publish({});
+  EXPECT_EQ(verdict_on(path), "clean");
+  EXPECT_THAT(format().compact(io::posix_file_system(), path, {}).value().detail.text(),
+              HasSubstr(R"("retention":"1h")"));
+}
+
+TEST_F(Epochs, MoreLiveJobsThanTheEngineServesByDefaultAreANote) {
+  std::vector<Typed> jobs;
+  for (std::uint8_t id = 1; id <= 127; ++id) {
+    jobs.push_back(job_snapshot(id, id));
+  }
+  EXPECT_EQ(verify(plain(jobs, {})).findings.total(), 0U);
+  const Seen seen = verify(plain(jobs, {job_step(inserted, 128, 128)}));
+  ASSERT_EQ(seen.findings.total(), 1U);
+  EXPECT_EQ(seen.findings.findings()[0].severity, Severity::note);
+  EXPECT_EQ(seen.findings.findings()[0].code, "retained_bytes");
 }
 
 TEST_F(Epochs, AnIndexOfAnotherFormatIsUnknownOrUnused) {

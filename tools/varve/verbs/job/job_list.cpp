@@ -85,6 +85,9 @@ class ListedJobSink final : public BatchSink {
       job.args_json = column("args_json").bytes(row);
       job.attempt = column("attempt").value<std::uint32_t>(row);
       job.max_attempts = column("max_attempts").value<std::uint32_t>(row);
+      job.retries_forever = column("retries_forever").value<std::uint8_t>(row) != 0;
+      job.availability_key = column("availability_key").bytes(row);
+      job.unavailable_until = time("unavailable_until");
       job.inserted_at = time("inserted_at").value_or(0);
       job.eligible_at = time("eligible_at");
       job.attempted_at = time("attempted_at");
@@ -208,6 +211,16 @@ void omit_forfeited_attempts(model::ListedJob& job) {
   }
 }
 
+std::string max_attempts_text(const model::ListedJob& job) {
+  return job.retries_forever ? "infinity" : std::to_string(job.max_attempts);
+}
+
+std::string dependency_text(const model::ListedJob& job) {
+  return job.unavailable_until ? job.availability_key + ", unavailable; tried again from " +
+                                     job_time(job.unavailable_until)
+                               : job.availability_key;
+}
+
 std::string job_block(const model::ListedJob& job, std::size_t width) {
   terminal::Table table(2);
   table.add({"worker", terminal::printable(job.worker + " in the queue " + job.queue)});
@@ -226,6 +239,9 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
   if (!job.failure.notes.lock.empty()) {
     table.add({"lock", terminal::printable(lock_text(job))});
   }
+  if (!job.availability_key.empty()) {
+    table.add({"needs", terminal::printable(dependency_text(job))});
+  }
   if (job.progress) {
     table.add({"progress", terminal::printable(job.progress->text)});
   }
@@ -239,8 +255,8 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
     table.add({"error", terminal::printable(job.failure.message)});
   }
   return base::format("{}  {}, attempt {} of {}\n{}{}{}", job.id, job.state, job.attempt,
-                      job.max_attempts, table.text(width, 2), indented_lines(job.failure.traceback),
-                      attempt_lines(job.failure));
+                      max_attempts_text(job), table.text(width, 2),
+                      indented_lines(job.failure.traceback), attempt_lines(job.failure));
 }
 
 // Scripts rely on the first six columns.
@@ -269,8 +285,8 @@ std::string job_table(std::vector<model::ListedJob> jobs, bool always_long, bool
                                       terminal::printable(job.args_json)};
     if (cells.size() < head.size()) {
       cells.insert(cells.end(),
-                   {std::to_string(job.max_attempts), job_time(job.inserted_at),
-                    job_time(job.attempted_at), job_time(job.eligible_at),
+                   {max_attempts_text(job), job_time(job.inserted_at), job_time(job.attempted_at),
+                    job_time(job.eligible_at),
                     job.failure.message.empty() ? "-" : terminal::printable(job.failure.message)});
     }
     if (with_progress) {

@@ -81,7 +81,9 @@ Result<bool> add_what_is_whole(io::FileSystem& files, const std::string& path, u
                                model::CopyRequest& out) {
   VARVE_ASSIGN(Snapshot snapshot, take_pinned_snapshot(files, path, k_entry_limit));
   if (!snapshot.store_id || !snapshot.problems.empty()) {
-    warn_of_copied_damage(out);
+    if (snapshot.problems.empty() || !std::ranges::all_of(snapshot.problems, &Refusal::is_newer)) {
+      warn_of_copied_damage(out);
+    }
     return false;
   }
   LogPassOptions options = reading_options(snapshot, {}, threads);
@@ -89,8 +91,9 @@ Result<bool> add_what_is_whole(io::FileSystem& files, const std::string& path, u
   VARVE_ASSIGN(const LogPassResult pass,
                run_log_pass(*snapshot.segments_directory, snapshot.segments, options));
   const bool is_damaged = std::ranges::any_of(pass.refusals, [](const Refusal& refusal) {
-    return refusal.kind != RefusalKind::incomplete_tail;
+    return refusal.kind != RefusalKind::incomplete_tail && !refusal.is_newer;
   });
+  const bool has_newer = std::ranges::any_of(pass.refusals, &Refusal::is_newer);
   if (is_damaged) {
     warn_of_copied_damage(out);
   }
@@ -111,7 +114,7 @@ Result<bool> add_what_is_whole(io::FileSystem& files, const std::string& path, u
   }
   for (const Segment& segment : snapshot.segments) {
     // Cut after its last intact unit, a damaged segment could pass for a clean one.
-    const std::uint64_t length = is_damaged ? segment.bytes() : segment.end;
+    const std::uint64_t length = is_damaged || has_newer ? segment.bytes() : segment.end;
     out.members.push_back(
         {snapshot.segments_prefix + segment.name, length, std::nullopt, segment.identity});
   }
@@ -166,6 +169,7 @@ struct CopiedJobs {
   JobTable jobs;
   std::optional<Manifest> manifest;
   bool intact = false;
+  bool is_only_newer = false;
 };
 
 Result<CopiedJobs> jobs_of_copy(const model::CopyPair& pair, const std::string& path) {
@@ -173,8 +177,10 @@ Result<CopiedJobs> jobs_of_copy(const model::CopyPair& pair, const std::string& 
   VARVE_ASSIGN(const ReadBudgets allowed, read_budgets(pair.options.options));
   VARVE_ASSIGN(Examination found,
                examine(snapshot, {.threads = pair.options.threads, .budgets = allowed.budgets}));
-  return CopiedJobs{std::move(found.jobs), snapshot.v2 ? snapshot.v2->manifest : std::nullopt,
-                    !found.first || found.first->verdict == Verdict::torn};
+  return CopiedJobs{
+      std::move(found.jobs), snapshot.v2 ? snapshot.v2->manifest : std::nullopt,
+      found.has_all_jobs(),
+      found.newer && (!found.first_fault || found.first_fault->verdict == Verdict::torn)};
 }
 
 }  // namespace
@@ -182,6 +188,9 @@ Result<CopiedJobs> jobs_of_copy(const model::CopyPair& pair, const std::string& 
 Result<model::Succession> compare_copies(const model::CopyPair& pair) {
   VARVE_ASSIGN(const CopiedJobs then, jobs_of_copy(pair, pair.earlier));
   VARVE_ASSIGN(const CopiedJobs now, jobs_of_copy(pair, pair.later));
+  if (now.is_only_newer) {  // its other records may account for any job
+    return model::Succession::undecided;
+  }
   if (!now.intact) {
     return fail(ErrorCode::damaged, "backup-damaged", "a later backup is damaged", pair.later);
   }

@@ -11,6 +11,7 @@
 #include "engine/salvage_context.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/tree_copy.hpp"
+#include "tay/admin/newer_salvage.hpp"
 #include "tay/admin/other_jobs.hpp"
 #include "tay/admin/repair_impact.hpp"
 #include "tay/admin/salvage_from_backup.hpp"
@@ -35,6 +36,7 @@ struct EpochSurvey {
   Examination found;
   std::vector<SegmentPlace> applied;                                    // sorted
   std::map<std::pair<std::string, std::uint64_t>, std::string> faults;  // by file and offset
+  std::uint64_t fault_count = 0;  // without the units of a later release
   bool rebuild = false;
   bool has_unknown = false;  // in the files' contents
   BackupJobs recovered;      // they are in `found`
@@ -68,16 +70,13 @@ Result<EpochSurvey> survey_epoch(io::FileSystem& files, const Snapshot& snapshot
                                  FindingSink& findings) {
   EpochSurvey out;
   out.rebuild = request.options.contains("renumber") || !snapshot.v2->manifest;
-  std::optional<Refusal> newer;
   ExamineRequest examine_with{.threads = request.threads, .budgets = options.budgets};
   examine_with.refused = [&](const Refusal& refusal) {
     findings.add(salvage_finding(snapshot, refusal));
     out.has_unknown = out.has_unknown || (refusal.verdict == Verdict::unknown &&
                                           refusal.kind != RefusalKind::discovery);
     out.rebuild = out.rebuild || is_below_tail(snapshot, refusal);
-    if (refusal.word.ends_with("_not_understood")) {
-      newer = refusal;
-    }
+    out.fault_count += refusal.is_newer ? 0 : 1;
     if (out.faults.size() < k_max_noted_faults) {
       out.faults.try_emplace({refusal.file, refusal.offset.value_or(0)}, refusal.word);
     }
@@ -94,11 +93,8 @@ Result<EpochSurvey> survey_epoch(io::FileSystem& files, const Snapshot& snapshot
   tell_surroundings(snapshot, true, findings);
   VARVE_ASSIGN(out.found, examine(snapshot, examine_with));
   tell_surroundings(snapshot, false, findings);
-  if (newer) {
-    return fail(
-        ErrorCode::unsupported, newer->word,
-        "a later release of the engine wrote this store; `varve cat` prints its intact records",
-        snapshot.path);
+  if (out.found.newer) {
+    return out;
   }
   if (!snapshot.segments_directory) {
     return fail(ErrorCode::damaged, "missing_epoch",
@@ -545,6 +541,10 @@ Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snaps
                                     const SalvageRequest& request, const LogWriterOptions& options,
                                     Verdict side_files, FindingSink& findings) {
   VARVE_ASSIGN(const EpochSurvey survey, survey_epoch(files, snapshot, request, options, findings));
+  if (survey.found.newer) {
+    const std::uint64_t faults = survey.fault_count + (side_files != Verdict::clean ? 1 : 0);
+    return salvage_newer_store(files, snapshot, survey.found, faults, request, findings);
+  }
   const auto rule = [&](const model::TreeEntry& entry) -> model::Treatment {
     if (survey.terms.has_additions() &&
         (entry.path == k_terms_name || entry.path == k_terms_copy_name) &&

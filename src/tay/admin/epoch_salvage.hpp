@@ -19,8 +19,8 @@
 namespace varve::tay {
 
 // `side_files` is the verdict on the files that the format ignores.
-// Errors besides those of Format::salvage(): ErrorCode::unsupported for a manifest or index of a
-// later release; ErrorCode::damaged if there is no epoch to read.
+// Errors besides those of Format::salvage(): those of salvage_newer_store(); ErrorCode::damaged if
+// there is no epoch to read.
 Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snapshot,
                                     const SalvageRequest& request, const LogWriterOptions& options,
                                     Verdict side_files, FindingSink& findings);

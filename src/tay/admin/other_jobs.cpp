@@ -10,6 +10,7 @@
 #include "model/consequences.hpp"
 #include "model/effect.hpp"
 #include "tay/admin/affected_jobs.hpp"
+#include "tay/admin/newer_salvage.hpp"
 #include "tay/admin/restored_policies.hpp"
 #include "tay/read/job_values.hpp"
 #include "tay/write/epoch_writer.hpp"
@@ -149,7 +150,10 @@ Result<OtherJobs> join_other_jobs(io::FileSystem& files, const Snapshot& snapsho
                 "jobs can be taken only from a Store v2; `varve convert` makes one", backup);
   }
   VARVE_ASSIGN(const Examination saved, examine(copy, reading));
-  if (saved.first && saved.first->verdict != Verdict::torn) {
+  if (saved.newer) {
+    return needs_later_release(*saved.newer, backup);
+  }
+  if (!saved.has_all_jobs()) {
     return fail(ErrorCode::damaged, "backup-damaged", "the backup is damaged; name another one",
                 backup);
   }

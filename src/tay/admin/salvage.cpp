@@ -12,6 +12,7 @@
 #include "io/read_meter.hpp"
 #include "model/options.hpp"
 #include "tay/admin/epoch_salvage.hpp"
+#include "tay/admin/newer_salvage.hpp"
 #include "tay/admin/other_jobs.hpp"
 #include "tay/admin/repair_impact.hpp"
 #include "tay/admin/salvage_choice.hpp"
@@ -394,14 +395,19 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
                 "only a Store v2 can take the jobs of a backup; `varve convert` makes one", path);
   }
   Reasons reasons;
+  std::uint64_t faults = has_damaged_side_file ? 1 : 0;
   ExamineRequest examine_with{.threads = request.threads, .budgets = options.budgets};
   examine_with.refused = [&](const Refusal& refusal) {
     reasons.add(refusal);
+    faults += refusal.is_newer ? 0 : 1;
     findings.add(salvage_finding(snapshot, refusal));
   };
   tell_surroundings(snapshot, true, findings);
   VARVE_ASSIGN(const Examination found, examine(snapshot, examine_with));
   tell_surroundings(snapshot, false, findings);
+  if (found.newer) {
+    return salvage_newer_store(files, snapshot, found, faults, request, findings);
+  }
   const auto rule = [&](const model::TreeEntry& entry) { return v1_treatment(snapshot, entry); };
   VARVE_ASSIGN(const auto others, model::OtherFiles::find(*snapshot.root, rule));
   // The root of a store takes no other directory.

@@ -372,7 +372,7 @@ Result<BackupJobs> find_jobs_in_backups(io::FileSystem& files, const Snapshot& s
       continue;
     }
     const auto saved = examine(*copy, {.threads = request.threads, .budgets = budgets});
-    if (!saved || (saved->first && saved->first->verdict != Verdict::torn)) {
+    if (!saved || !saved->has_all_jobs()) {
       continue;
     }
     if (!loss) {

@@ -67,8 +67,9 @@ class IndexDecoder {
 
   // A tree's field in the descriptor: opaque bytes that hold an encoded map.
   std::optional<PageReference> root(ByteSpan encoded) {
-    if (check_value(encoded, k_index_budget)) {
+    if (const auto fault = check_value(encoded, k_index_budget)) {
       good_ = false;
+      newer_ = newer_ || fault->is_unknown_tag();
       return std::nullopt;
     }
     MapFields in(encoded);
@@ -167,8 +168,8 @@ ObjectKey segment_object(const Id& epoch, std::uint64_t segment, std::uint64_t s
 
 IndexCheck decode_index_descriptor(ByteSpan value, IndexDescriptor& out) {
   out = IndexDescriptor();
-  if (check_value(value, k_index_budget)) {
-    return IndexCheck::invalid;
+  if (const auto fault = check_value(value, k_index_budget)) {
+    return fault->is_unknown_tag() ? IndexCheck::newer : IndexCheck::invalid;
   }
   IndexDecoder decoder;
   MapFields in(value);
@@ -196,8 +197,8 @@ IndexCheck decode_index_descriptor(ByteSpan value, IndexDescriptor& out) {
 
 IndexCheck decode_index_page(ByteSpan bytes, const PageReference& reference, IndexPage& out) {
   out = IndexPage();
-  if (check_value(bytes, k_index_budget)) {
-    return IndexCheck::invalid;
+  if (const auto fault = check_value(bytes, k_index_budget)) {
+    return fault->is_unknown_tag() ? IndexCheck::newer : IndexCheck::invalid;
   }
   IndexDecoder decoder;
   MapFields in(bytes);

@@ -45,17 +45,19 @@ std::optional<ObjectFault> check_fixed_object(ByteSpan bytes, std::string_view m
     return incomplete;
   }
   const std::uint8_t version = base::u8(bytes[k_version_at]);
+  const std::size_t crc_at = size - 4;
   if (version != k_version) {
     ObjectFault fault =
         corrupt_object(version == 0 ? "invalid_version" : "unsupported_version", k_version_at,
                        Number::decimal(k_version), Number::decimal(version));
     fault.type = version == 0 ? FaultClass::corrupt : FaultClass::unsupported;
+    fault.is_newer = version != 0 && bytes.size() >= size &&
+                     base::crc32c(bytes.first(crc_at)) == base::u32be(bytes.data() + crc_at);
     return fault;
   }
   if (bytes.size() < size) {
     return incomplete;
   }
-  const std::size_t crc_at = size - 4;
   const std::uint32_t stored = base::u32be(bytes.data() + crc_at);
   const std::uint32_t computed = base::crc32c(bytes.first(crc_at));
   if (stored != computed) {
@@ -66,6 +68,7 @@ std::optional<ObjectFault> check_fixed_object(ByteSpan bytes, std::string_view m
     ObjectFault fault =
         corrupt_object("unsupported_flags", k_flags_at, Number::decimal(0), Number::decimal(flags));
     fault.type = FaultClass::unsupported;
+    fault.is_newer = true;
     return fault;
   }
   const std::uint16_t reserved = base::u16be(bytes.data() + k_reserved_at);

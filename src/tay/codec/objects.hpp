@@ -32,6 +32,7 @@ struct ObjectFault {
   Class type = Class::corrupt;
   Fault fault;                  // `word`, place in the object, the two values
   std::uint64_t available = 0;  // bytes that were there
+  bool is_newer = false;        // unsupported, and its checksum matches
 };
 
 // Steps 1 to 7 of section 5's order for an object of `size` bytes with `magic`; `crc_at` is where

@@ -55,6 +55,13 @@ DecodedRecord decode_record_header(ByteSpan available,
 // All 14 steps. The record's end is at header.frame_bytes(); what follows is untouched.
 DecodedRecord decode_record(ByteSpan available, std::uint32_t payload_budget = k_max_payload_bytes);
 
+// Whether the 24 bytes at `header` begin a record of any version and flags, by their CRC.
+inline bool has_matching_header_crc(const std::byte* header) {
+  return base::as_text({header, k_magic_bytes}) == k_record_magic &&
+         base::u32be(header + k_record_header_crc_at) ==
+             base::crc32c({header, k_record_header_crc_at});
+}
+
 // Appends the record's bytes to `out`. A value that section 7 refuses is returned as the fault that
 // decoding would report; nothing is appended then.
 std::optional<Fault> encode_record(std::uint8_t type, std::uint8_t schema, std::uint64_t sequence,

@@ -5,7 +5,7 @@
 
 #include "tay/codec/object_frame.hpp"
 #include "tay/payload/event_matcher.hpp"
-#include "tay/payload/map_fields.hpp"
+#include "tay/payload/newer_content.hpp"
 #include "tay/read/v2_root.hpp"
 
 namespace varve::tay {
@@ -106,13 +106,6 @@ bool known_map(ByteSpan map, const EventBudget& budget, Manifest& out) {
   return in.good() && in.at_end() && pairs == k_required_manifest_keys;
 }
 
-// True if the checked value is a map with more keys than this build knows.
-bool has_unknown_keys(ByteSpan map) {
-  const MapFields in(map);
-  return in.size() > k_required_manifest_keys + (in.has("availability_frontier") ? 1U : 0U) +
-                         (in.has("recovery_index") ? 1U : 0U);
-}
-
 bool coordinates_fit(const Manifest& manifest) {
   std::uint64_t next = 1;
   for (std::size_t i = 0; i < manifest.base_segments.size(); ++i) {
@@ -186,16 +179,17 @@ std::optional<ManifestFault> decode_manifest(ByteSpan bytes, Manifest& out) {
   if (base::as_text(bytes.first(4)) != k_manifest_magic) {
     return ManifestFault{"invalid_magic"};
   }
+  const ByteSpan covered = bytes.first(bytes.size() - 4);
+  const bool crc_matches = base::crc32c(covered) == base::u32be(bytes.data() + covered.size());
   const std::uint8_t version = base::u8(bytes[k_version_at]);
   if (version != k_version) {
     return version == 0 ? ManifestFault{"invalid_version"}
-                        : ManifestFault{"unsupported_version", false};
+                        : ManifestFault{"unsupported_version", false, crc_matches};
   }
   if (base::u32be(bytes.data() + 8) != bytes.size() - k_manifest_head_bytes - 4) {
     return ManifestFault{"manifest_length"};
   }
-  const ByteSpan covered = bytes.first(bytes.size() - 4);
-  if (base::crc32c(covered) != base::u32be(bytes.data() + covered.size())) {
+  if (!crc_matches) {
     return ManifestFault{"checksum"};
   }
   if (base::u8(bytes[5]) != 0 || base::u16be(bytes.data() + 6) != 0) {
@@ -210,11 +204,11 @@ std::optional<ManifestFault> decode_manifest(ByteSpan bytes, Manifest& out) {
     }
     return std::nullopt;
   }
+  if (is_newer_manifest(map)) {
+    return ManifestFault{"manifest_not_understood", false, true};
+  }
   if (const auto fault = check_value(map, budget)) {
     return ManifestFault{fault->word};
-  }
-  if (has_unknown_keys(map)) {
-    return ManifestFault{"manifest_not_understood", false};
   }
   return ManifestFault{"invalid_manifest"};
 }

@@ -166,8 +166,8 @@ Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, con
   if (loaded) {
     loaded = terms.load();
   }
-  if (found.first && found.first->verdict != Verdict::torn) {
-    out.set("problem", to_error(*found.first).text());
+  if (!found.has_all_jobs()) {
+    out.set("problem", to_error(found.newer ? *found.newer : *found.first).text());
   } else if (!loaded) {
     out.set("problem", loaded.error().text());
   }

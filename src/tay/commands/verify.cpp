@@ -125,7 +125,7 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
   report.intact_records = request.quick ? found.totals.records : found.totals.intact;
   report.lost_records = found.totals.lost;
   report.unknown_records = found.totals.unknown;
-  if (report.verdict == Verdict::clean || report.verdict == Verdict::torn) {
+  if (!found.newer && (report.verdict == Verdict::clean || report.verdict == Verdict::torn)) {
     VARVE_TRY(keep_in_receipt(snapshot_, found, replayed, receipt));
   }
   receipt.finish();

@@ -9,7 +9,6 @@ namespace varve::tay {
 
 namespace {
 
-constexpr std::size_t k_snapshot_flag_at = k_id_bytes + 16;
 constexpr std::size_t k_snapshot_prefix = k_snapshot_flag_at + 1;
 constexpr std::size_t k_mutation_prefix = k_id_bytes + 1 + 24;
 

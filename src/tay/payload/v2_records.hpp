@@ -12,6 +12,9 @@
 
 namespace varve::tay {
 
+// In a snapshot: 1 if an execution token follows.
+inline constexpr std::size_t k_snapshot_flag_at = k_id_bytes + 16;
+
 // A job as compaction wrote it. The keys lie in the payload.
 struct V2Snapshot {
   Job job;

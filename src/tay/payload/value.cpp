@@ -62,7 +62,7 @@ bool ValueScanner::node(std::uint64_t depth, Frame& opened) {
   }
   const std::uint8_t tag = base::u8(bytes_[position_]);
   if (tag > k_tag_map) {
-    return fail("unknown_tag", at);
+    return fail(k_unknown_tag, at);
   }
   ++position_;
   if (tag <= k_tag_true) {

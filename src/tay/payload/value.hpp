@@ -6,6 +6,7 @@
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "base/bytes.hpp"
@@ -20,10 +21,14 @@ using base::ByteSpan;
 inline constexpr std::size_t k_counted_head_bytes = 5;  // a tag and a length or count
 inline constexpr EventBudget k_no_budget{k_no_limit, k_no_limit, k_no_limit};
 
+inline constexpr const char* k_unknown_tag = "unknown_tag";
+
 struct ValueFault {
   const char* word = "";
   bool limit = false;      // a budget was reached: `resource_limit`; else `invalid_payload`
   std::size_t offset = 0;  // of the node at fault
+
+  bool is_unknown_tag() const { return std::string_view(word) == k_unknown_tag; }
 };
 
 // What reading a value cost.

@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "detect/other_store.hpp"
 #include "engine/files/inner_swap.hpp"
 #include "engine/replace/salvage_in_place.hpp"
@@ -66,6 +67,12 @@ Result<std::string> replace_torn_store(io::FileSystem& files, const std::string&
     if (findings.errors() == 1 && report.set_aside.records == 0 && report.lost.records == 0 &&
         !report.absent_unknown) {
       return {};
+    }
+    if (findings.verdict() == Verdict::unknown) {
+      return fail(ErrorCode::unsupported, reasons::k_newer_data,
+                  "the store has records of a later release, so it was left as it is; use a newer "
+                  "Varve or the engine",
+                  path);
     }
     Error error = to_error(torn);
     error.code = ErrorCode::damaged;

@@ -46,7 +46,9 @@ class CheckpointLoader {
     }
     const auto& root = index.roots[static_cast<std::size_t>(IndexTree::root)];
     const std::uint64_t expected = root ? root->count : 0;
-    out_.totals.lost += expected - std::min<std::uint64_t>(expected, out_.jobs.size());
+    const bool is_only_newer = out_.newer && !out_.first_fault;
+    (is_only_newer ? out_.totals.unknown : out_.totals.lost) +=
+        expected - std::min<std::uint64_t>(expected, out_.jobs.size());
     return complete_;
   }
 
@@ -197,7 +199,7 @@ class CheckpointLoader {
     }
     V2Snapshot snapshot;
     if (const auto fault = decode_snapshot(found.payload, request_.budgets.event, snapshot)) {
-      return payload_refusal(*fault);
+      return epoch_payload_refusal(*fault, found.header, found.payload);
     }
     if (!belongs_in_tree(snapshot.job, record)) {
       return contradiction();
@@ -224,7 +226,7 @@ class CheckpointLoader {
     }
     Schema2Record decoded;
     if (const auto fault = decode_schema2(type, found.payload, request_.budgets.event, decoded)) {
-      return payload_refusal(*fault);
+      return epoch_payload_refusal(*fault, found.header, found.payload);
     }
     const ByteSpan key = ByteSpan(record.key).subspan(is_gate ? k_gate_key_prefix.size() : 0);
     const std::string_view name = is_gate ? decoded.availability_key : decoded.schedule_id;

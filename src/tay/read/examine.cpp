@@ -8,6 +8,7 @@
 #include "model/beyond_salvage.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/read/checkpoint.hpp"
+#include "tay/read/newer_search.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/read/v2_root.hpp"
 #include "tay/state/replay_along.hpp"
@@ -151,7 +152,7 @@ Result<Examination> examine_before(const Snapshot& snapshot, const std::vector<S
 }
 
 bool explain_damaged_version(const Snapshot& snapshot, const Refusal& refusal, Finding& finding) {
-  if (refusal.kind != RefusalKind::unsupported_physical) {
+  if (refusal.kind != RefusalKind::unsupported_physical || refusal.is_newer) {
     return false;
   }
   Bytes unit;
@@ -236,6 +237,9 @@ Result<Examination> examine(const Snapshot& snapshot, const ExamineRequest& requ
     if (!out.first) {
       out.first = refusal;
     }
+    if (auto& kept = refusal.is_newer ? out.newer : out.first_fault; !kept) {
+      kept = refusal;
+    }
     if (request.refused) {
       request.refused(refusal);
     }
@@ -275,6 +279,12 @@ Result<Examination> examine(const Snapshot& snapshot, const ExamineRequest& requ
   if (request.replay && (!along || !along->complete() || out.first)) {
     out.jobs = JobTable();
     VARVE_TRY(replay_by_itself(snapshot, request, refuse, out));
+  }
+  if (request.replay && out.first_fault && !out.newer) {
+    VARVE_ASSIGN(auto newer, find_unreached_newer_record(snapshot, out));
+    if (newer) {
+      refuse(*std::move(newer));
+    }
   }
   judge_retained(out, request, refuse);
   if (request.warned) {

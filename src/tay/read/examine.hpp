@@ -32,8 +32,10 @@ struct ExamineRequest {
 struct Examination {
   std::vector<Segment> segments;
   LogTotals totals;
-  JobTable jobs;                 // of all events that could be applied
-  std::optional<Refusal> first;  // what the format's own recovery would say
+  JobTable jobs;                       // of all events that could be applied
+  std::optional<Refusal> first;        // what the format's own recovery would say
+  std::optional<Refusal> newer;        // the first unit of a later release
+  std::optional<Refusal> first_fault;  // the first refusal of any other kind
   // Store v2, after a replay.
   EpochState epoch;
   IndexFiles index_files;
@@ -42,8 +44,13 @@ struct Examination {
   bool engine_refuses = false;  // see ExamineRequest::warned
 
   Verdict verdict() const {
-    return first ? first->verdict : engine_refuses ? Verdict::damaged : Verdict::clean;
+    if (first) {
+      return (first_fault ? first_fault : first)->verdict;
+    }
+    return engine_refuses ? Verdict::damaged : Verdict::clean;
   }
+  // Whether the jobs are all that the log has acknowledged.
+  bool has_all_jobs() const { return !first || (!newer && first->verdict == Verdict::torn); }
 };
 
 Result<Examination> examine(const Snapshot& snapshot, const ExamineRequest& request);

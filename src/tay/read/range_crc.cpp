@@ -66,4 +66,13 @@ Result<void> RangeCrc::learn(std::uint64_t offset) {
   return {};
 }
 
+Result<bool> RangeCrc::record_matches(std::uint64_t offset, const RecordHeader& header) {
+  const std::uint64_t payload_end = offset + k_record_header_bytes + header.payload_length;
+  VARVE_ASSIGN(const std::uint32_t crc,
+               extend(header.header_crc, offset + k_record_header_bytes, payload_end));
+  std::byte stored[k_record_trailer_bytes];
+  VARVE_TRY(read_exactly(*file_, payload_end, stored));
+  return base::u32be(stored) == crc;
+}
+
 }  // namespace varve::tay

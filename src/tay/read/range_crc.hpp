@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "tay/codec/record.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::tay {
@@ -18,6 +19,9 @@ class RangeCrc {
   // The CRC of what `before` is the CRC of, followed by the file's [begin, end). Errors: as of
   // read_exactly.
   Result<std::uint32_t> extend(std::uint32_t before, std::uint64_t begin, std::uint64_t end);
+  // Whether the record with this header, which lies at `offset` and within the file, matches the
+  // checksum at its end.
+  Result<bool> record_matches(std::uint64_t offset, const RecordHeader& header);
 
  private:
   // Over [base_, offset).

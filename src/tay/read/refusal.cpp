@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "tay/payload/newer_content.hpp"
+
 namespace varve::tay {
 
 namespace {
@@ -129,6 +131,7 @@ Finding to_finding(const Refusal& refusal) {
   finding.expected = refusal.expected;
   finding.actual = refusal.actual;
   finding.message = refusal.message;
+  finding.is_newer = refusal.is_newer;
   if (refusal.verdict == Verdict::torn) {
     finding.message += "; the original engine refuses to open such a store";
   }
@@ -178,6 +181,7 @@ Refusal make_refusal(RefusalKind kind, std::string stage, std::string word, std:
   Refusal out;
   out.kind = kind;
   out.verdict = verdict_of(kind);
+  out.is_newer = kind == RefusalKind::unsupported_semantics;
   out.stage = std::move(stage);
   out.reason = Json(word);
   out.word = std::move(word);
@@ -238,6 +242,7 @@ Refusal object_refusal(const ObjectFault& fault, std::string unit, std::string f
   } else if (word == "checksum") {
     out.message = "the " + unit + " does not match its checksum";
   }
+  out.is_newer = fault.is_newer;
   out.unit = std::move(unit);
   out.file = std::move(file);
   out.offset = offset;
@@ -298,6 +303,15 @@ Refusal payload_refusal(const ValueFault& fault) {
       fault.limit ? RefusalKind::resource_limit : RefusalKind::invalid_payload, fault.word,
       fault.limit ? "the payload exceeds a decoding budget"
                   : "the payload is not the canonical encoding of an event of its type");
+}
+
+Refusal epoch_payload_refusal(const ValueFault& fault, const RecordHeader& header,
+                              ByteSpan payload) {
+  if (fault.limit || !is_newer_record(header, payload, 2)) {
+    return payload_refusal(fault);
+  }
+  return semantic_refusal(RefusalKind::unsupported_semantics, "payload_not_understood",
+                          "the record has a key, kind or version that this build does not know");
 }
 
 Refusal semantic_refusal(RefusalKind kind, const char* word, std::string message) {

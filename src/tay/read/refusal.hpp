@@ -37,6 +37,9 @@ Refusal incomplete_refusal(const char* word, std::uint64_t offset, std::uint64_t
 
 // A payload that does not decode, and an event that does not fit.
 Refusal payload_refusal(const ValueFault& fault);
+// The same for a record of a Store v2, whose payload may be of a later release.
+Refusal epoch_payload_refusal(const ValueFault& fault, const RecordHeader& header,
+                              ByteSpan payload);
 Refusal semantic_refusal(RefusalKind kind, const char* word, std::string message);
 
 // A failed system call, or a file that is no longer what was listed.

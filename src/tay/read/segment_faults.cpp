@@ -105,6 +105,29 @@ Result<bool> SegmentPass::judge_sequence(const WalkStop& stop) {
   return true;
 }
 
+Result<std::optional<RecordHeader>> SegmentPass::verified_header() {
+  VARVE_ASSIGN(const ByteSpan bytes, window_.view(at_, k_record_header_bytes));
+  if (bytes.size() < k_record_header_bytes || !has_matching_header_crc(bytes.data())) {
+    return std::nullopt;
+  }
+  const RecordHeader header = load_record_header(bytes.data());
+  if (header.frame_bytes() > segment().bytes() - at_) {
+    return std::nullopt;
+  }
+  VARVE_ASSIGN(const bool matches, ranges_.record_matches(at_, header));
+  return matches ? std::optional(header) : std::nullopt;
+}
+
+// It is not known to be lost.
+void SegmentPass::skip_unread_record(const RecordHeader& header) {
+  go_on_with(header.sequence, false);
+  ++result_.totals.units;
+  ++result_.totals.unknown;
+  ++result_.totals.records;
+  next_sequence_ = header.sequence + 1;
+  at_ += header.frame_bytes();
+}
+
 Result<bool> SegmentPass::judge_bad_record(const WalkStop& stop) {
   const DecodedRecord& record = stop.record;
   if (stop.incomplete_record()) {
@@ -116,27 +139,36 @@ Result<bool> SegmentPass::judge_bad_record(const WalkStop& stop) {
   }
   Refusal refusal = record_refusal(record, at_);
   refusal.index = segment().records;
+  std::optional<RecordHeader> newer;
+  if (record.status == RecordStatus::unsupported) {
+    VARVE_ASSIGN(newer, verified_header());
+  }
+  if (newer) {
+    refusal.is_newer = true;
+    refusal.length = newer->frame_bytes();
+  }
   if (!refuse(std::move(refusal))) {
     return false;
+  }
+  if (newer) {
+    skip_unread_record(*newer);
+    return true;
   }
   // A proven header says where the record ends, whatever its payload has become.
   if (!record.header_proven || record.header.frame_bytes() > segment().bytes() - at_) {
     return search_on();
   }
-  if (record.status != RecordStatus::resource_limit) {
-    VARVE_ASSIGN(const bool found, look_inside(record.header));
-    if (found) {
-      return true;
-    }
+  if (record.status == RecordStatus::resource_limit) {
+    skip_unread_record(record.header);
+    return true;
+  }
+  VARVE_ASSIGN(const bool found, look_inside(record.header));
+  if (found) {
+    return true;
   }
   go_on_with(record.header.sequence, false);
   ++result_.totals.units;
-  if (record.status == RecordStatus::resource_limit) {
-    ++result_.totals.unknown;
-    ++result_.totals.records;
-  } else {
-    gaps_->missing(record.header.sequence, record.header.sequence + 1, true);
-  }
+  gaps_->missing(record.header.sequence, record.header.sequence + 1, true);
   next_sequence_ = record.header.sequence + 1;
   at_ += record.header.frame_bytes();
   return true;

@@ -27,14 +27,9 @@ bool holds_with(std::byte version, ByteSpan header) {
   return base::crc32c(covered) == base::u32be(header.data() + k_header_crc_at);
 }
 
-// A header that is as some newer format wrote it: where its records begin, nobody can say.
-bool is_newer(const ObjectFault& fault, ByteSpan header) {
-  return fault.type == ObjectFault::Class::unsupported && holds_with(header[k_version_at], header);
-}
-
 Refusal header_refusal(const ObjectFault& fault, ByteSpan header) {
   Refusal out = object_refusal(fault, "header", {}, 0, k_header_bytes);
-  if (fault.type == ObjectFault::Class::unsupported && !is_newer(fault, header) &&
+  if (fault.type == ObjectFault::Class::unsupported && !fault.is_newer &&
       holds_with(std::byte{k_version}, header)) {
     out.message = "the header's version is damaged: its checksum matches with version 1";
   }
@@ -144,7 +139,11 @@ Result<bool> SegmentPass::begin_segment(std::size_t index, const io::File& file)
   if (fault && !refuse(header_refusal(*fault, bytes))) {
     return false;
   }
-  if (bytes.size() < k_header_bytes || (fault && is_newer(*fault, bytes))) {
+  // Where the records of a later release's segment begin, and how many there are, is not known.
+  if (fault && fault->is_newer) {
+    next_sequence_.reset();
+  }
+  if (bytes.size() < k_header_bytes || (fault && fault->is_newer)) {
     ended_ = true;
     return true;
   }

@@ -67,6 +67,9 @@ class SegmentPass {
                                 const char* unit);
   Result<bool> judge_sequence(const WalkStop& stop);
   Result<bool> judge_bad_record(const WalkStop& stop);
+  // The header of the record at the proven boundary, if both its checksums match.
+  Result<std::optional<RecordHeader>> verified_header();
+  void skip_unread_record(const RecordHeader& header);
 
   // Going on behind a fault: segment_search.cpp.
   Result<bool> search_on();

@@ -195,12 +195,8 @@ Result<std::optional<RecordHeader>> SegmentPass::record_at(std::uint64_t at) {
   if (header.frame_bytes() > size - at || !may_come(header.sequence)) {
     return k_none;
   }
-  const std::uint64_t payload_end = at + k_record_header_bytes + header.payload_length;
-  VARVE_ASSIGN(const std::uint32_t crc,
-               ranges_.extend(header.header_crc, at + k_record_header_bytes, payload_end));
-  std::byte stored[k_record_trailer_bytes];
-  VARVE_TRY(read_exactly(*file_, payload_end, stored));
-  return base::u32be(stored) == crc ? std::optional(header) : k_none;
+  VARVE_ASSIGN(const bool matches, ranges_.record_matches(at, header));
+  return matches ? std::optional(header) : k_none;
 }
 
 // Whether the unit that belongs behind a record stands at `end`: the record with the next

@@ -22,7 +22,9 @@ void note_object(Snapshot& snapshot, const ObjectFault& fault, std::string_view 
   Refusal refusal = object_refusal(fault, std::string(k_store_name), std::string(name), 0,
                                    snapshot.marker(name)->identity.size_bytes);
   refusal.unit = name;
-  refusal.message = "the file " + std::string(name) + " breaks a format rule";
+  refusal.message = "the file " + std::string(name) +
+                    (fault.is_newer ? " has a version or flags that this build does not know"
+                                    : " breaks a format rule");
   snapshot.problems.push_back(std::move(refusal));
 }
 
@@ -124,6 +126,7 @@ void note_manifest_fault(Snapshot& snapshot, const std::string& file, const Mani
       fault.understood ? "the manifest breaks a format rule"
                        : "the manifest has a key or version that this build does not know",
       fault.understood ? Verdict::damaged : Verdict::unknown));
+  snapshot.problems.back().is_newer = fault.is_newer;
 }
 
 Result<void> read_manifest(Snapshot& snapshot, const io::Directory& epoch, V2State& state) {
@@ -142,6 +145,7 @@ Result<void> read_manifest(Snapshot& snapshot, const io::Directory& epoch, V2Sta
   Manifest manifest;
   if (const auto fault = decode_manifest(bytes, manifest)) {
     note_manifest_fault(snapshot, shown, *fault);
+    state.has_newer_manifest = fault->is_newer;
     return {};
   }
   const bool named = !is_zero(state.current.store_id);  // by a valid CURRENT
@@ -163,8 +167,10 @@ Result<void> read_manifest(Snapshot& snapshot, const io::Directory& epoch, V2Sta
         decode_index_descriptor(manifest.recovery_index, state.index.emplace());
     if (check != IndexCheck::valid) {
       const bool invalid = check == IndexCheck::invalid;
-      note_manifest_fault(snapshot, shown,
-                          {invalid ? "invalid_manifest" : "index_not_understood", invalid});
+      note_manifest_fault(
+          snapshot, shown,
+          {invalid ? "invalid_manifest" : "index_not_understood", invalid, !invalid});
+      state.has_newer_manifest = !invalid;
       state.index.reset();
     }
   }
@@ -180,7 +186,8 @@ void check_epoch_entries(Snapshot& snapshot, const std::vector<io::DirectoryEntr
     if (may_have_index && entry.name == k_recovery_name &&
         entry.identity.type == io::FileType::regular) {
       state.index_files[place + entry.name] = entry.identity;
-    } else if (entry.name != k_manifest_name && entry.name != k_segments_name) {
+    } else if (entry.name != k_manifest_name && entry.name != k_segments_name &&
+               !state.has_newer_manifest) {
       snapshot.problems.push_back(
           discovery_refusal("unrelated_epoch_entry", entry.name, place + entry.name,
                             "an epoch may contain only its manifest, its segments and the index "
@@ -340,6 +347,7 @@ Refusal epoch_refusal(const char* word, std::string file, std::string message, V
                              "store", word, std::move(message));
   out.physical_kind = "corrupt_epoch";
   out.verdict = verdict;
+  out.is_newer = verdict == Verdict::unknown;
   out.file = std::move(file);
   out.offset = 0;
   out.unit = "epoch";

@@ -54,6 +54,7 @@ struct Manifest {
 struct ManifestFault {
   const char* word = "";
   bool understood = true;
+  bool is_newer = false;  // not understood, and its checksum matches
 };
 std::optional<ManifestFault> decode_manifest(ByteSpan bytes, Manifest& out);
 void encode_manifest(const Manifest& manifest, Bytes& out);
@@ -63,6 +64,7 @@ struct V2State {
   Current current;
   std::optional<Manifest> manifest;      // unset if it is missing or does not decode
   std::optional<IndexDescriptor> index;  // likewise
+  bool has_newer_manifest = false;
   // What an index may refer to, by path below the root: this epoch's RECOVERY and the files of the
   // other epochs. Empty if the epoch's own segments are known to hold the whole state.
   std::map<std::string, io::FileIdentity> index_files;
@@ -87,7 +89,7 @@ inline bool is_candidate(const io::DirectoryEntry& entry) {
 // "epochs/e-<id>"
 std::string epoch_path(const Id& epoch_id);
 
-// A fault in the structure of an epoch: damaged, or unknown if this build does not understand it.
+// A fault in the structure of an epoch: damaged, or unknown if a later release has written it.
 Refusal epoch_refusal(const char* word, std::string file, std::string message,
                       Verdict verdict = Verdict::damaged);
 

@@ -47,7 +47,7 @@ std::optional<Refusal> V2Judge::judge(const RecordHeader& header, SegmentPlace p
     return rejected(is_snapshot ? "snapshot_in_tail" : "mutation_in_base",
                     "snapshots belong in base segments, and mutations in tail segments");
   }
-  return is_snapshot ? snapshot(place, payload) : mutation(place, payload);
+  return is_snapshot ? snapshot(header, place, payload) : mutation(header, place, payload);
 }
 
 // Order numbers may have gaps. The tail continues after the frontier, or else after the highest.
@@ -74,19 +74,20 @@ std::optional<Refusal> V2Judge::finish() {
   return std::nullopt;
 }
 
-std::optional<Refusal> V2Judge::undecodable(const ValueFault& fault) {
+std::optional<Refusal> V2Judge::undecodable(Refusal refusal) {
   certain_ = false;
-  return payload_refusal(fault);
+  return refusal;
 }
 
 std::optional<Refusal> V2Judge::not_allowed(const char* word, const char* message) {
   return std::exchange(certain_, false) ? std::optional(rejected(word, message)) : std::nullopt;
 }
 
-std::optional<Refusal> V2Judge::snapshot(SegmentPlace place, ByteSpan payload) {
+std::optional<Refusal> V2Judge::snapshot(const RecordHeader& header, SegmentPlace place,
+                                         ByteSpan payload) {
   V2Snapshot found;
   if (const auto fault = decode_snapshot(payload, budget_, found)) {
-    return undecodable(*fault);
+    return undecodable(epoch_payload_refusal(*fault, header, payload));
   }
   if (plan_.checkpoint && plan_.certain) {
     return std::nullopt;
@@ -100,10 +101,11 @@ std::optional<Refusal> V2Judge::snapshot(SegmentPlace place, ByteSpan payload) {
   return std::nullopt;
 }
 
-std::optional<Refusal> V2Judge::mutation(SegmentPlace place, ByteSpan payload) {
+std::optional<Refusal> V2Judge::mutation(const RecordHeader& header, SegmentPlace place,
+                                         ByteSpan payload) {
   V2Mutation found;
   if (const auto fault = decode_mutation(payload, budget_, found)) {
-    return undecodable(*fault);
+    return undecodable(epoch_payload_refusal(*fault, header, payload));
   }
   const std::uint64_t order = found.availability_order;
   const bool order_fits = makes_available(found.event)
@@ -128,7 +130,7 @@ std::optional<Refusal> V2Judge::schema2(const RecordHeader& header, SegmentPlace
                                         ByteSpan payload) {
   Schema2Record record;
   if (const auto fault = decode_schema2(Schema2Type{header.type}, payload, budget_, record)) {
-    return undecodable(*fault);
+    return undecodable(epoch_payload_refusal(*fault, header, payload));
   }
   if (plan_.checkpoint && plan_.certain && !base_done_) {
     return std::nullopt;

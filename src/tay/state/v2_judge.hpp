@@ -43,10 +43,10 @@ class V2Judge {
   std::optional<Refusal> finish();
 
  private:
-  std::optional<Refusal> snapshot(SegmentPlace place, ByteSpan payload);
-  std::optional<Refusal> mutation(SegmentPlace place, ByteSpan payload);
+  std::optional<Refusal> snapshot(const RecordHeader& header, SegmentPlace place, ByteSpan payload);
+  std::optional<Refusal> mutation(const RecordHeader& header, SegmentPlace place, ByteSpan payload);
   std::optional<Refusal> schema2(const RecordHeader& header, SegmentPlace place, ByteSpan payload);
-  std::optional<Refusal> undecodable(const ValueFault& fault);
+  std::optional<Refusal> undecodable(Refusal refusal);
   std::optional<Refusal> not_allowed(const char* word, const char* message);
 
   JobTable& jobs_;

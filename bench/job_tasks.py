@@ -75,7 +75,7 @@ print(time.monotonic() - began)"""
 
 
 @contextlib.contextmanager
-def python(directory: pathlib.Path, *arguments: str) -> Iterator["subprocess.Popen[bytes]"]:
+def python(directory: pathlib.Path, *arguments: str) -> Iterator[subprocess.Popen[bytes]]:
     with subprocess.Popen([sys.executable, "-B", *arguments], cwd=directory, bufsize=0,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         try:

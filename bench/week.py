@@ -133,7 +133,7 @@ class Week:
 
     def note_compaction(self, cost: Cost, before: dict[pathlib.Path, list[int]]) -> None:
         size, after = self.size(), block_rows(self.feed)
-        changed = {name: sum(map(operator.ne, rows, before.get(name, [])))
+        changed = {name: sum(map(operator.ne, rows, before.get(name, []), strict=False))
                    for name, rows in after.items()}
         read_back = sum(name.stat().st_size for name, count in changed.items() if count)
         blocks, decompress, compress = map(float, run(FEED, "zstd", self.feed).output.split())

@@ -9,12 +9,11 @@ import runpy
 import subprocess
 import tempfile
 from collections.abc import Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 runpy.run_path(str(pathlib.Path(__file__).resolve().parents[1] / "in_memory.py"))
 
 Row = dict[str, Any]
-T = TypeVar("T")
 VARVE = os.environ["VARVE"]
 SMALL = bool(os.environ.get("VARVE_TEST_SMALL"))
 FULL = os.environ.get("VARVE_TEST_FULL", "0") != "0" or "VARVE_QUERY_SEEDS" in os.environ
@@ -23,12 +22,12 @@ POST, LIKE = "app.bsky.feed.post", "app.bsky.feed.like"
 _SCRATCH = tempfile.TemporaryDirectory()
 
 
-def thinned(items: Sequence[T], step: int) -> Sequence[T]:
+def thinned[T](items: Sequence[T], step: int) -> Sequence[T]:
     """All items with VARVE_TEST_FULL=1, and otherwise the first of every `step`."""
     return items if FULL else items[::step]
 
 
-def for_engine(engine: str, items: Sequence[T]) -> Sequence[T]:
+def for_engine[T](engine: str, items: Sequence[T]) -> Sequence[T]:
     """DuckDB takes longer to start than most statements take, so it gets fewer of them."""
     return thinned(items, 3) if engine == "duckdb" else items
 

@@ -213,7 +213,7 @@ class Models(Application):
             __pydantic_extra__: dict[str, ImportString]
 
         class Unresolved(BaseModel):
-            later: "Later"  # noqa: F821
+            later: "Later"  # noqa: F821, UP037
 
         @pydantic.dataclasses.dataclass(config=deferred)
         class Data:

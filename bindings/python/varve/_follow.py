@@ -80,7 +80,7 @@ def follow(
     start: Any,
     idle_exit: float | None,
     allow_gap: bool,
-) -> Generator[Batch, None, None]:
+) -> Generator[Batch]:
     """`several` names the tables if the caller gave a list; `scan` is then that of the first."""
     scan, tables = _changes(scan, several)
     source, from_end, time = scan._source, start == "now", None
@@ -98,7 +98,7 @@ def follow(
     # "now" is the time of this call: the first batch is empty, and has the cursor of the log's end.
     first = _next(following, scan) if from_end and cursor is None else None
 
-    def batches() -> Generator[Batch, None, None]:
+    def batches() -> Generator[Batch]:
         try:
             if first is not None:
                 yield first

@@ -7,12 +7,11 @@ import os
 import time
 import warnings
 from collections.abc import Callable, Iterable, Iterator
-from typing import Literal, NamedTuple, TypeVar
+from typing import Literal, NamedTuple
 
 from . import _varve
 
 _Path = str | bytes | os.PathLike[str]
-_Found = TypeVar("_Found")
 _POLL_SECONDS = 0.1  # between two chances for Python to handle a signal
 
 
@@ -58,7 +57,7 @@ def _number(number: int) -> int:
     return number
 
 
-def _wait_for(read: Callable[[int], _Found | None], wait: float | None) -> _Found | None:
+def _wait_for[Found](read: Callable[[int], Found | None], wait: float | None) -> Found | None:
     """Calls read(milliseconds) until it finds something or `wait` seconds have passed."""
     deadline = time.monotonic() + (math.inf if wait is None else wait)
     while True:

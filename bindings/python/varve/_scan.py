@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING, Any
 from . import _damage, _varve
 from ._arguments import pairs
 
-if TYPE_CHECKING:  # annotations quote them, so that inspect.signature works where they are absent
+# Annotations quote these names, so that inspect.signature needs none of the libraries.
+# ruff: noqa: UP037
+if TYPE_CHECKING:
     import dask.dataframe
     import pandas
     import polars

@@ -14,7 +14,9 @@ from . import _damage, _varve
 from ._arguments import as_list, microseconds, named_values
 from ._scan import Scan
 
-if TYPE_CHECKING:  # annotations quote them, so that inspect.signature works where they are absent
+# Annotations quote these names, so that inspect.signature needs none of the libraries.
+# ruff: noqa: UP037
+if TYPE_CHECKING:
     import pandas
     import polars
     import pyarrow
@@ -37,7 +39,7 @@ class SqlResult:
     findings: list[dict[str, Any]]
 
     def __iter__(self) -> Iterator[dict[str, Any]]:
-        return (dict(zip(self.columns, row)) for row in self.rows)
+        return (dict(zip(self.columns, row, strict=True)) for row in self.rows)
 
     def __len__(self) -> int:
         return len(self.rows)

@@ -79,7 +79,7 @@ def _name_of(function: Callable[..., Any]) -> str:
     return f"{module}.{function.__qualname__}"
 
 
-class Task(Generic[P, R_co]):
+class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred as invariant)
     """What `App.task` makes of a function. Calling it runs the function directly."""
 
     name: str

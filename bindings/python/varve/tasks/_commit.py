@@ -73,7 +73,7 @@ class Commit:
         jobs, self._jobs = self._jobs, {}
         accepted: list[tuple[DeferredJob, Message]] = []
         for batch in _batches(jobs):
-            for job, reply in zip(batch, self._send(batch)):
+            for job, reply in zip(batch, self._send(batch), strict=True):
                 if isinstance(reply, str) or reply["type"] == "error":
                     job.log_loss(reply if isinstance(reply, str) else reply["error"]["message"])
                 else:

@@ -91,7 +91,7 @@ class DroppedFields:
             yield from (f"{path}.{key}" for key in stored if key not in parts)
             pairs = [(part, parts[key]) for key, part in stored.items() if key in parts]
         else:  # the keys were converted, in sorted order
-            pairs = list(zip((stored[key] for key in sorted(stored)), value.values()))
+            pairs = list(zip(map(stored.get, sorted(stored)), value.values(), strict=False))
         for stored_part, part in pairs:
             yield from self._find(stored_part, part, f"{path}[]")
 
@@ -99,7 +99,7 @@ class DroppedFields:
         if isinstance(value, (set, frozenset)) and len(set(map(type, value))) == 1:
             value = [next(iter(value))] * len(stored)  # their order is lost, so one stands for all
         if isinstance(value, (list, tuple, collections.deque)):
-            for stored_item, item in zip(stored, value):
+            for stored_item, item in zip(stored, value, strict=False):
                 yield from self._find(stored_item, item, f"{path}[]")
 
     def _find(self, stored: Any, value: Any, path: str) -> Iterator[_Finding]:

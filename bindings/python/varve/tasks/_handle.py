@@ -3,14 +3,13 @@
 import asyncio
 import time
 from collections.abc import Callable, Iterator
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from ._client import Exchange, QueueError, accepted, frame
 from ._info import ENDED, JobInfo, job_info
 from ._log import log
 from ._values import Duration, Message, milliseconds
 
-R = TypeVar("R")
 _FIRST_POLL_SECONDS = 0.001
 _LAST_POLL_SECONDS = 0.1
 
@@ -31,7 +30,7 @@ def failure_of(job: Message) -> JobFailed:
     return JobFailed(summary.removesuffix(": "), last["message"], last["traceback"])
 
 
-class JobHandle(Generic[R]):
+class JobHandle[R]:
     """A job in the queue. `App.job(handle.id)` returns it again in any process. The methods raise
     a QueueError with the reason `unknown_job` once the job has expired."""
 

@@ -144,7 +144,7 @@ class Crew:
             self.retire(Retirement.MAX_JOBS)
 
     def turn(self, slot: Slot, seat: int, alone: bool,
-             seconds: float) -> Generator[float, None, None]:
+             seconds: float) -> Generator[float]:
         """Yields pauses until the job may start, and then sets its deadline. A job that may have
         crashed a worker shares its process with no other, so that the next crash is charged only
         to it. A run that is past its timeout is not waited for."""

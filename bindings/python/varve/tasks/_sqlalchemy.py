@@ -57,7 +57,7 @@ class _First:
         return getattr(self._listeners, name)
 
     def __iter__(self) -> Iterator[Any]:
-        return iter(self._listeners)
+        yield from self._listeners
 
 
 class _Waiting:

@@ -197,7 +197,7 @@ class TlsAddress:
         """nginx says nothing when it refuses a client, nor when it cannot reach the server."""
         if not self._cert_file:
             return "the App has no cert_file"
-        now, period = datetime.datetime.now(datetime.timezone.utc), _validity(self._cert_file)
+        now, period = datetime.datetime.now(datetime.UTC), _validity(self._cert_file)
         if period and now < period[0]:
             return f"{self._cert_file} is not valid before {period[0]:%Y-%m-%d %H:%M} UTC"
         if period and now > period[-1]:

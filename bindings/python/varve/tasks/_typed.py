@@ -366,8 +366,9 @@ class Signature:
         converted = dict(named)
         for name, value in named.items():
             if name in self._outer and self._outer[name].kind is inspect.Parameter.VAR_POSITIONAL:
+                codecs = self._codecs_of_rest(len(value))
                 converted[name] = [convert(codec, name, item) if codec else item
-                                   for codec, item in zip(self._codecs_of_rest(len(value)), value)]
+                                   for codec, item in zip(codecs, value, strict=True)]
             elif codec := (self._codec(name) if name in self._inner
                            else self._variadic(inspect.Parameter.VAR_KEYWORD)):
                 converted[name] = convert(codec, name, value)

@@ -78,7 +78,7 @@ class Watch:
 
     def check(self, slot: Slot, runner: Any) -> None:
         """`runner` is the slot's thread or process, and is alive."""
-        for seat, deadline in zip(slot.seats, slot.deadlines):
+        for seat, deadline in zip(slot.seats, slot.deadlines, strict=True):
             if not deadline:
                 continue
             self._sample(slot, runner, seat, deadline)
@@ -89,7 +89,7 @@ class Watch:
     def kill_overdue(self, slot: Slot, child: Child) -> None:
         now = time.monotonic()
         self._control.report_timeouts(slot.local_lease[0], [
-            run for seat, deadline in zip(slot.seats, slot.deadlines)
+            run for seat, deadline in zip(slot.seats, slot.deadlines, strict=True)
             if deadline < now and (run := slot.seated(seat))])
         child.kill("a job exceeded its timeout")
 

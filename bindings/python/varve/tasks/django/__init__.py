@@ -87,7 +87,7 @@ def using(task: Any, *, lock: str | None = None,
 
 
 def _time(ms: float | None) -> datetime.datetime | None:
-    zone = datetime.timezone.utc if settings.USE_TZ else None
+    zone = datetime.UTC if settings.USE_TZ else None
     return None if ms is None else datetime.datetime.fromtimestamp(ms / 1000, zone)
 
 

@@ -144,7 +144,10 @@ class WholeReplacement {
     if (!occupied_ || request_.old != OldTarget::remove) {
       return {};
     }
-    return old_directory_ ? old_files() : std::vector<Removal>{{split_.name, old->size_bytes}};
+    if (old_directory_) {
+      return old_files();
+    }
+    return std::vector<Removal>{{split_.name, old->size_bytes}};
   }
 
   Result<std::vector<Removal>> old_files() const {

@@ -31,14 +31,14 @@ class Inspection:
     def __init__(self, path, depth=DEPTH, nodes=NODES, size=BYTES, payload=MAX_PAYLOAD):
         self.is_v2 = os.path.isfile(os.path.join(path, "CURRENT"))
         self.store = (Epoch if self.is_v2 else Store)(path, payload)
-        self.results = {}
+        self.results, self.gates = {}, {}
         self.budgets = (depth, nodes, size)
         self.refused, self.jobs, self.events = self.store.refused, {}, []
         if self.refused is None:
             try:
                 if self.is_v2:
                     replay = Replay(self.store)
-                    self.jobs, self.results = replay.jobs, replay.results
+                    self.jobs, self.results, self.gates = replay.jobs, replay.results, replay.gates
                 else:
                     for record in self.store.records():
                         self._replay(record)
@@ -169,6 +169,13 @@ def main():
             line = {**job, "args": json_form(arguments, False)}
             if bytes.fromhex(job["job_id"]) in found.results:
                 line["result"] = json_form(found.results[bytes.fromhex(job["job_id"])], False)
+            stored = found.jobs[bytes.fromhex(job["job_id"])]
+            if stored.endless:
+                line["retries_forever"] = True
+            if stored.key is not None:
+                line["availability_key"] = stored.key
+            if found.gates.get(stored.key, {}).get("status") == "unavailable":
+                line["unavailable_until"] = found.gates[stored.key]["retry_at"]
             print(compact(line))
     else:
         out = {"expected": found.expected(), "segments": found.segments(),

@@ -244,6 +244,21 @@ def _fixtures(suite):
         suite.check("tay vector %s" % name, good)
 
 
+def _samples(suite):
+    """The stores of Tay 2.1.1 that have no index, against the engine's own reports."""
+    for path in sorted(glob.glob(os.path.join(suite.fixtures, "../samples/tay/r2.1-*.json"))):
+        if glob.glob(path[:-5] + "/epochs/*/RECOVERY"):
+            continue
+        with open(path, encoding="utf-8") as stream:
+            wanted = json.load(stream)
+        found = Inspection(path[:-5])
+        keys = ("job_id", "state", "revision", "attempt", "next_attempt", "diagnostic_code")
+        suite.equal("tay sample %s" % os.path.basename(path),
+                    (found.refused, found.gates,
+                     [[job[key] for key in keys] for job in found.sorted_jobs()]),
+                    (None, wanted["gates"], [[job[key] for key in keys] for job in wanted["jobs"]]))
+
+
 def run(suite):
     _values(suite)
     _records(suite)
@@ -252,3 +267,4 @@ def run(suite):
     _tools(suite)
     if suite.fixtures:
         _fixtures(suite)
+        _samples(suite)

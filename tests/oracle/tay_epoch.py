@@ -9,7 +9,7 @@ import struct
 
 from checksums import crc32c
 from tay_event import (EVENTS, STATES, InvalidEvent, InvalidTransition, Job, apply,
-                       check_definition, check_event)
+                       check_definition, check_event, is_name)
 from tay_record import Bad, Incomplete, Refused, fixed_object, segment_name
 from tay_store import LOCK, Listing, Segment, Store
 from tay_value import ValueRefused, decode
@@ -32,7 +32,8 @@ SCHEMA2 = {7: ("schedule_registered", {"definition", "next_at", "schedule_id"}),
            11: ("schedule_delivered", _ADVANCED | {"active_job_id"}),
            12: ("schedule_state", _STATE),
            13: ("schedule_membership", _STATE | {"active_job_ids", "membership_complete"}),
-           14: ("succeeded", {"execution_token", "job_id", "result"})}
+           14: ("succeeded", {"execution_token", "job_id", "result"}),
+           15: ("gate", {"availability_key", "retry_at", "status"})}
 
 
 def _need(condition, reason, kind="physical_corruption"):
@@ -96,7 +97,7 @@ class Epoch(Store):
               and manifest["epoch_id"] == current[24:40], "ids")
         retention = manifest["terminal_retention"]
         _need(retention == "infinity" or (set(retention) in ({"hours"}, {"minutes"})
-                                          and min(retention.values()) >= 1), "retention")
+                                          and min(retention.values()) >= 0), "retention")
 
 
 def fields_of(record):
@@ -124,13 +125,14 @@ def fields_of(record):
 
 def _restored(s):
     """The job of a snapshot, which must be a state that events could have produced."""
-    check_definition(s["definition"])
+    check_definition(s["definition"], is_v2=True)
     job = Job({**s, "at": 0, "eligible_at": 0}, s["revision"])
     for name in ("state", "attempt", "next_attempt", "eligible_at", "inserted_at", "attempted_at",
                  "completed_at", "diagnostic"):
         setattr(job, name, s[name])
     job.cycle, job.execution = s["cycle_token"], s["execution_token"]
     job.available_sequence = s["availability_order"]
+    _allowed(job.key is not None or job.diagnostic != {"code": 8, "version": 1}, "snapshot")
     tried = job.attempted_at is not None
     rules = {"scheduled": job.revision == 1 and not tried,
              "available": tried == (job.attempt > 0),
@@ -145,10 +147,10 @@ def _restored(s):
 
 
 class Replay:
-    """`jobs` and `results` by job id, and the revisions of `schedules` by their ids."""
+    """`jobs` and `results` by job id, revisions of `schedules` by id, and `gates` by key."""
 
     def __init__(self, epoch):
-        self.jobs, self.results, self.schedules = {}, {}, {}
+        self.jobs, self.results, self.schedules, self.gates = {}, {}, {}, {}
         bases = len(epoch.manifest["base_segments"])
         for segment in epoch.segments[:bases]:
             self._segment(segment, self._snapshot, "snapshot")
@@ -168,6 +170,8 @@ class Replay:
                 if record.schema == 1:
                     _allowed(name == step_name, "misplaced_" + name)
                     step(fields)
+                elif name == "gate":
+                    self._gate(fields)
                 elif "job_id" in fields:
                     self._result(fields)
                 else:
@@ -185,13 +189,27 @@ class Replay:
         event = dict(fields)
         kind, revision = EVENTS.index(event.pop("kind")), event.pop("new_revision")
         order = event.pop("availability_order") if kind in (1, 2, 6) else None
-        check_event(kind, event)
+        check_event(kind, event, is_v2=True)
         _allowed(revision == event["expected_revision"] + 1, "revision")
         apply(self.jobs, kind, event, revision)
         job = self.jobs[event["job_id"]]
         _allowed(order == (self.order + 1 if job.state == "available" else None),
                  "availability_order")
         job.available_sequence, self.order = order, order or self.order
+        if kind == 1 or event.get("outcome") in (0, 4):
+            self._move_gate(job, event.get("next_due_at"))
+
+    def _move_gate(self, job, closed_until):
+        if job.key is not None:
+            self.gates[job.key] = {"status": "available" if closed_until is None else "unavailable",
+                                   "retry_at": closed_until or 0}
+
+    def _gate(self, fields):
+        key = fields["availability_key"]
+        _need(is_name(key) and fields["expected_revision"] == 0
+              and fields["status"] in ("available", "unavailable"), "gate", "invalid_payload")
+        _allowed(key not in self.gates, "duplicate_availability_checkpoint")
+        self.gates[key] = {"status": fields["status"], "retry_at": fields["retry_at"]}
 
     def _result(self, fields):
         revision = fields["expected_revision"]
@@ -199,6 +217,7 @@ class Replay:
             revision += 1
             apply(self.jobs, 4, {**fields, "outcome": 0, "disposition": 0, "diagnostic": None,
                                  "next_attempt": None, "next_due_at": None}, revision)
+            self._move_gate(self.jobs[fields["job_id"]], None)
         job = self.jobs.get(fields["job_id"])
         _allowed(job and (job.state, job.revision) == ("completed", revision), "result")
         self.results[job.id] = fields["result"]

@@ -56,11 +56,19 @@ def _args_ok(value):
     return value is None or isinstance(value, (bool, int, F64, str))
 
 
-def check_definition(d):
-    _need(isinstance(d, dict) and set(d) == DEFINITION_KEYS, "definition keys")
+def is_name(value):
+    return _key(value) and len(value.encode()) <= 128
+
+
+def check_definition(d, is_v2=False):
+    second = is_v2 and isinstance(d, dict) and _same(d.get("definition_version"), 2)
+    keys = DEFINITION_KEYS | {"availability_key"} if second else DEFINITION_KEYS
+    _need(isinstance(d, dict) and set(d) == keys, "definition keys")
+    _need(d.get("availability_key") is None or is_name(d["availability_key"]), "availability_key")
     _need(isinstance(d["args"], dict) and _args_ok(d["args"]), "args")
-    _need(_is_int(d["definition_version"], 1, 1), "definition_version")
-    _need(_is_int(d["max_attempts"], 1, 65535), "max_attempts")
+    _need(second or _is_int(d["definition_version"], 1, 1), "definition_version")
+    _need(_is_int(d["max_attempts"], 1, 65535) or (second and d["max_attempts"] == "infinity"),
+          "max_attempts")
     _need(_key(d["queue_key"]) and _key(d["worker_key"]), "queue_key or worker_key")
     policy = d["retry_policy"]
     _need(isinstance(policy, dict) and set(policy) == set(POLICY)
@@ -69,19 +77,20 @@ def check_definition(d):
     _need(_is_int(d["timeout_ms"], 1, 86_400_000), "timeout_ms")
 
 
-def _check_finished(e):
+def _check_finished(e, is_v2):
     outcome, disposition, diagnostic = e["outcome"], e["disposition"], e["diagnostic"]
-    _need(_is_int(outcome, 0, 3) and _is_int(disposition, 0, 2), "outcome or disposition")
+    _need(_is_int(outcome, 0, 4 if is_v2 else 3) and _is_int(disposition, 0, 2),
+          "outcome or disposition")
     _need(_is_int(e["execution_token"], 1, U64), "execution_token")
     code = None
     if diagnostic is not None:
         _need(isinstance(diagnostic, dict) and set(diagnostic) == {"code", "version"},
               "diagnostic keys")
-        _need(_is_int(diagnostic["version"], 1, 1) and _is_int(diagnostic["code"], 1, 7),
+        _need(_is_int(diagnostic["version"], 1, 1) and _is_int(diagnostic["code"], 1, 8),
               "diagnostic")
         code = diagnostic["code"]
     legal = {0: ((0,), (None,)), 1: ((1, 2), (1, 2, 3, 4, 6)), 2: ((1, 2), (5,)),
-             3: ((1,), (7,))}[outcome]
+             3: ((1,), (7,)), 4: ((1,), (8,))}[outcome]
     _need(disposition in legal[0] and code in legal[1], "outcome, disposition, code")
     if disposition == 1:
         _need(_is_int(e["next_attempt"], 1, 65535) and _is_int(e["next_due_at"], 0, T),
@@ -91,7 +100,7 @@ def _check_finished(e):
               "next_attempt or next_due_at")
 
 
-def check_event(kind, e):
+def check_event(kind, e, is_v2=False):
     """Raises InvalidEvent unless `e` is a legal payload of type `kind`, schema 1."""
     _need(isinstance(e, dict) and set(e) == KEYS[kind], "keys")
     _need(_is_int(e["at"], 0, T), "at")
@@ -100,7 +109,7 @@ def check_event(kind, e):
     _need(isinstance(e["job_id"], bytes) and len(e["job_id"]) == 16 and any(e["job_id"]),
           "job_id")
     if kind == 1:
-        check_definition(e["definition"])
+        check_definition(e["definition"], is_v2)
         scheduled = e["definition"]["scheduled_at"]
         _need(_is_int(e["eligible_at"], 0, T)
               and e["eligible_at"] == (e["at"] if scheduled is None else scheduled),
@@ -111,7 +120,7 @@ def check_event(kind, e):
         _need(_is_int(e["attempt"], 1, 65535) and _is_int(e["cycle_token"], 1, U64),
               "attempt or cycle_token")
     elif kind == 4:
-        _check_finished(e)
+        _check_finished(e, is_v2)
     elif kind == 5:
         _need(e["execution_token"] is None or _is_int(e["execution_token"], 1, U64),
               "execution_token")
@@ -128,6 +137,8 @@ class Job:
         ready = e["eligible_at"] <= e["at"]
         self.id, self.definition = e["job_id"], d
         self.definition_bytes, self.nodes = encode(d), count_nodes(d)
+        self.key, self.endless = d.get("availability_key"), d["max_attempts"] == "infinity"
+        self.limit = 65535 if self.endless else d["max_attempts"]
         self.state = "available" if ready else "scheduled"
         self.attempt, self.next_attempt = 0, 1
         self.cycle, self.execution = sequence, None
@@ -152,7 +163,7 @@ class Job:
                 "completed_at": self.completed_at,
                 "diagnostic_code": self.diagnostic and self.diagnostic["code"],
                 "worker_key": d["worker_key"], "queue_key": d["queue_key"],
-                "max_attempts": d["max_attempts"], "timeout_ms": d["timeout_ms"],
+                "max_attempts": self.limit, "timeout_ms": d["timeout_ms"],
                 "scheduled_at": d["scheduled_at"],
                 "definition_hex": self.definition_bytes.hex(),
                 "args_hex": encode(d["args"]).hex(),
@@ -178,8 +189,7 @@ def _available(job, e, s):
 
 def _started(job, e, s):
     _fits(job.state == "available", "state")
-    _fits(e["attempt"] == job.next_attempt
-          and e["attempt"] <= job.definition["max_attempts"], "attempt")
+    _fits(e["attempt"] == job.next_attempt and e["attempt"] <= job.limit, "attempt")
     _fits(e["cycle_token"] == job.cycle and e["at"] >= job.eligible_at, "cycle or time")
     job.state, job.attempt, job.execution = "executing", e["attempt"], s
     job.attempted_at = e["at"]
@@ -188,11 +198,14 @@ def _started(job, e, s):
 
 def _finished(job, e, s):
     _fits(job.state == "executing" and e["execution_token"] == job.execution, "state or token")
-    n, most = job.attempt, job.definition["max_attempts"]
+    n, most = job.attempt, job.limit
     if e["outcome"] == 0:
         legal = (0, None)
     elif e["outcome"] == 3:
         legal = (1, n)
+    elif e["outcome"] == 4 or job.endless:
+        _fits(e["outcome"] != 4 or job.key is not None, "availability_key")
+        legal = (1, min(n + 1, most))
     else:
         legal = (1, n + 1) if n < most else (2, None)
     _fits((e["disposition"], e["next_attempt"]) == legal, "disposition")

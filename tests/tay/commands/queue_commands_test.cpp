@@ -28,8 +28,8 @@ class QueueCommands : public ::testing::Test {
     for (const auto& [option, command] :
          {std::pair("--state", "state"), std::pair("--log", "cat")}) {
       const RunResult oracle = varve::test::run_command(
-          {"python3", "-B",
-           std::string(VARVE_TEST_SOURCE_DIR) + "/tests/oracle/read_tay.py", option, path});
+          {"python3", "-B", std::string(VARVE_TEST_SOURCE_DIR) + "/tests/oracle/read_tay.py",
+           option, path});
       EXPECT_EQ(oracle.exit_code, 0) << oracle.err;
       EXPECT_EQ(oracle.out, tool({command, path}));
     }
@@ -68,6 +68,34 @@ TEST_F(QueueCommands, CompactionKeepsTheStateAndAppliesTheRetention) {
   EXPECT_EQ(epochs::jobs_in(store), "4:available 5:executing 6:scheduled 7:available 8:available");
   expect_oracle_reads(store);
   EXPECT_THAT(tool({"compact", store, "--json"}), HasSubstr(R"("retention":"90m")"));
+}
+
+TEST_F(QueueCommands, InfiniteRetriesAndGatesAreShownCopiedAndCompacted) {
+  {
+    const auto queue =
+        JobStore::create(io::posix_file_system(), store, queue_options(environment)).value();
+    JobDefinition definition = work(1);
+    definition.retries_forever = true;
+    definition.availability_key = "smtp";
+    ASSERT_TRUE(queue->insert(numbered(1), definition));
+    run_once(*queue, 1, Outcome::dependency_unavailable);
+  }
+  expect_oracle_reads(store);
+  const std::string state = tool({"state", store});
+  EXPECT_THAT(
+      state, HasSubstr(R"("retries_forever":true,"availability_key":"smtp","unavailable_until":)"));
+  const std::string shown = tool({"job", "show", store, base::to_hex(numbered(1))});
+  EXPECT_THAT(shown, HasSubstr("attempt 1 of infinity"));
+  EXPECT_THAT(shown, HasSubstr("smtp, unavailable"));
+  EXPECT_THAT(tool({"stats", store}), HasSubstr("jobs by availability key"));
+
+  tool({"init", "--format", "tay", "--format-version", "2", other});
+  tool({"append", other}, tool({"cat", store}));
+  EXPECT_EQ(tool({"state", other}), state);
+  tool({"compact", store});
+  EXPECT_EQ(tool({"state", store}), state);
+  expect_oracle_reads(store);
+  EXPECT_THAT(tool({"explain", store}), HasSubstr("seq 2, gate"));
 }
 
 TEST_F(QueueCommands, WhatTheEngineRefusesIsNeitherWrittenNorClean) {

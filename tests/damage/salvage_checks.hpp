@@ -171,7 +171,10 @@ inline std::optional<Salvaged> salvage_and_check(const Format& format,
   const bool value_is_lost =
       out.report.detail.find("needs_backup") != nullptr &&
       (sight.code == "value-not-of-its-type" || sight.code == "dangling-pointer");
-  EXPECT_EQ(to_text(sight.verdict), value_is_lost ? "damaged" : "clean")
+  // What a later release has written is kept, and is not understood in the new store either.
+  const bool keeps_newer = std::ranges::any_of(findings.findings(), &Finding::is_newer);
+  const std::string_view when_whole = keeps_newer ? "unknown" : "clean";
+  EXPECT_EQ(to_text(sight.verdict), value_is_lost ? "damaged" : when_whole)
       << sight.code << " @" << sight.offset;
   out.log = log_of(format, files, "/new");
   EXPECT_EQ(out.log.size(), out.report.kept.records);

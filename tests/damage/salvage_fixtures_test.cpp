@@ -55,14 +55,19 @@ TEST(SalvageFixtures, OfEveryDamagedOneWhatTheLogShowsIsKeptOrSetAside) {
     std::ranges::replace(text, '\n', ' ');
     receipts += "salvage\t" + text + '\n';
   }
-  EXPECT_EQ(refused, (std::set<std::string>{"jss/invalid/version_2.jss: InvalidFooter"}));
+  EXPECT_EQ(refused, (std::set<std::string>{"jss/invalid/version_2.jss: InvalidFooter",
+                                            "tay/stores/invalid/record-flags: newer-data",
+                                            "tay/stores/invalid/record-format-2: newer-data",
+                                            "tay/stores/invalid/segment-version-2: newer-data",
+                                            "tay/stores/invalid/semantics-schema: newer-data",
+                                            "tay/stores/invalid/semantics-type: newer-data",
+                                            "tay/stores/invalid/store-version-2: newer-data"}));
   EXPECT_GT(salvaged_stores, 100U);
   RunOptions options;
   options.input = receipts;
-  const RunResult result =
-      run_command({"python3",
-                   std::string(VARVE_TEST_SOURCE_DIR) + "/tests/cli/check_json.py", "--pairs"},
-                  options);
+  const RunResult result = run_command(
+      {"python3", std::string(VARVE_TEST_SOURCE_DIR) + "/tests/cli/check_json.py", "--pairs"},
+      options);
   if (result.exit_code == 77) {
     GTEST_SKIP() << "python3-jsonschema is not installed";
   }

@@ -118,8 +118,30 @@ class NewerData(RepairTest):
                 self.assertIn("a newer Varve, or the engine", advice)
                 self.assert_no_repair()
 
+    def test_a_torn_queue_loses_only_its_unfinished_write(self):
+        for words in ("repair", "--yes"), ("repair", "--yes", "--backups", "backups"), (
+                "salvage", "--replace"):
+            with self.subTest(words):
+                self.begin("tay2")
+                self.add_newer()
+                self.varve("backup", self.store, *KEEP)
+                whole = self.file.read_bytes()
+                self.add_newer(is_torn=True)
+                self.assertTrue(self.newer_findings(1))
+                self.varve(*words, self.store, expect=1)
+                self.assertEqual(self.file.read_bytes(), whole)
+                self.assertTrue(self.newer_findings(3))
+
+    def test_a_queue_that_was_cut_does_not_pass_for_a_torn_one(self):
+        self.begin("tay2")
+        self.add_newer()
+        self.add_newer()
+        self.varve("backup", self.store, *KEEP)
+        self.file.write_bytes(self.file.read_bytes()[:-5])
+        self.assert_no_repair("--backups", "backups")
+
     def test_a_crash_does_not_cost_it(self):
-        for kind in KINDS:
+        for kind in "arena", "jss", "kladde":
             with self.subTest(kind):
                 self.begin(kind)
                 mark = self.add_newer()

@@ -237,6 +237,9 @@ class InPlaceSalvage {
         return cannot_replace(path_, "it is only a part of a store; name the directory above it");
       }
     }
+    if (faults_.has_newer_data) {
+      return verify_newer_copy(staged);
+    }
     SalvageFaults faults(format_);
     std::string fault;
     FindingTap tap(nullptr, [&](const Finding& finding) {
@@ -261,6 +264,22 @@ class InPlaceSalvage {
                   path_);
     }
     return {};
+  }
+
+  // A salvage may refuse such a copy, so it is verified instead.
+  Result<void> verify_newer_copy(const std::string& staged) const {
+    bool has_newer_data = false;
+    bool has_other_error = false;
+    FindingTap findings(nullptr, [&](const Finding& finding) {
+      if (finding.severity == Severity::error) {
+        (finding.is_newer ? has_newer_data : has_other_error) = true;
+      }
+    });
+    VARVE_ASSIGN(const auto view,
+                 format_.open(files_, staged,
+                              {request_.threads, request_.max_memory_bytes, request_.options}));
+    VARVE_TRY(view->verify({}, findings));
+    return has_newer_data && !has_other_error ? Result<void>() : refuse_newer_data(path_);
   }
 
   // For the names that everything has after the swap.
@@ -315,7 +334,7 @@ Result<HeldStore> HeldStore::take(const Format& format, io::FileSystem& files,
 
 Result<void> HeldStore::check(const SalvageTrial& trial) const {
   const SalvageFaults& faults = trial.faults;
-  if (faults.has_newer_data) {
+  if (faults.has_newer_data && !drops_only_unfinished_write(trial.report)) {
     return refuse_newer_data(path_);
   }
   if (trial.source->is_copied_exactly()) {

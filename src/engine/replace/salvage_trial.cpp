@@ -60,6 +60,12 @@ bool loses_no_record(const SalvageReport& report) {
   });
 }
 
+bool drops_only_unfinished_write(const SalvageReport& report) {
+  return report.verdict == Verdict::torn && report.set_aside.bytes == 0 &&
+         report.lost.records == 0 &&
+         std::ranges::count(report.ranges, Fate::lost, &SalvageRange::fate) <= 1;
+}
+
 Result<SalvageTrial> try_salvage(const Format& format, std::shared_ptr<SalvageSource> source,
                                  SalvageRequest request, FindingSink* findings) {
   SalvageFaults faults(format);

@@ -53,6 +53,10 @@ struct SalvageTrial {
 // that it took no unproven bytes.
 bool loses_no_record(const SalvageReport& report);
 
+// Whether the new store would differ from the old one only by the lack of an unfinished last write.
+// No other salvage may replace a store with data of a later release.
+bool drops_only_unfinished_write(const SalvageReport& report);
+
 // Runs SalvageSource::salvage(), and fails as it does. `findings` may be null.
 Result<SalvageTrial> try_salvage(const Format& format, std::shared_ptr<SalvageSource> source,
                                  SalvageRequest request, FindingSink* findings);

@@ -30,7 +30,7 @@ struct Situation {
 
   bool has_lost_consumers = false;
   bool has_lost_places = false;
-  bool has_newer_data = false;  // whatever the verdict; see Finding::is_newer
+  bool has_newer_data = false;  // that the repair could drop; see Finding::is_newer
 };
 
 enum class Refusal : std::uint8_t {

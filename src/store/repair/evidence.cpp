@@ -25,6 +25,7 @@
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/repair_ways.hpp"
 #include "store/repair/store_condition.hpp"
+#include "store/repair/torn_newer_queue.hpp"
 
 namespace varve::store {
 
@@ -90,6 +91,11 @@ class Gatherer {
       VARVE_TRY(look_for_newer_data());
     }
     if (now_.has_newer_data) {
+      plan_ = RepairPlan();
+      VARVE_ASSIGN(const bool is_only_torn, plan_torn_newer_queue(store_, plan_));
+      if (is_only_torn) {
+        now_ = {.verdict = Verdict::torn, .method = plan_.report.method};
+      }
       return {};
     }
     now_.method = plan_.report.method;

@@ -271,7 +271,7 @@ Result<void> check_result(const RepairSubject& store, RepairReport& report) {
     found.error().message.insert(0, "the store was repaired, but could not be checked: ");
   }
   VARVE_TRY(found);
-  if (found->has_newer_data) {  // from the backup that was restored
+  if (found->has_newer_data) {
     report.consequences.push_back(model::consequence_of(
         "follow_up", Bound::exact, 1,
         "the store has data of a later release; " + std::string(model::k_newer_data_advice)));

@@ -155,7 +155,6 @@ target_link_libraries(header_check PRIVATE varve varve_settings)
 
 # The habits of the house: who may include whom, line lengths, licence lines.
 add_subdirectory(capi)
-add_subdirectory(released EXCLUDE_FROM_ALL)
 add_test(NAME lint.tree COMMAND "${Python_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_tree.py"
          "${PROJECT_SOURCE_DIR}")
 

@@ -69,7 +69,7 @@ TEST(SalvageFixtures, OfEveryDamagedOneWhatTheLogShowsIsKeptOrSetAside) {
       {"python3", std::string(VARVE_TEST_SOURCE_DIR) + "/tests/cli/check_json.py", "--pairs"},
       options);
   if (result.exit_code == 77) {
-    GTEST_SKIP() << "python3-jsonschema is not installed";
+    GTEST_SKIP() << "the module jsonschema is not installed";
   }
   EXPECT_EQ(result.exit_code, 0) << result.err;
 }

@@ -19,7 +19,6 @@
 #include "model/consequences.hpp"
 #include "model/effect.hpp"
 #include "model/missing_product.hpp"
-#include "model/newer_data.hpp"
 #include "store/backup/restore_places.hpp"
 #include "store/open.hpp"
 #include "store/repair/repair_backups.hpp"
@@ -176,6 +175,7 @@ Result<RepairReport> repair_next_tenant(std::span<const Format* const> formats,
   RepairReport healthy{.path = path, .format = std::string(format.name())};
   std::vector<std::pair<std::string, std::string>> broken;  // with the place of their backups
   std::vector<Error> hopeless;
+  std::vector<Error> undecided;  // for newer data, or a key that is kept elsewhere
   for (const std::string& tenant : tenants) {
     RepairRequest dry_run = request;
     dry_run.dry_run = true;
@@ -184,9 +184,10 @@ Result<RepairReport> repair_next_tenant(std::span<const Format* const> formats,
       dry_run.backups.clear();
       plan = repair_store(formats, format, files, tenant, dry_run);
     }
-    // It must not block the others.
-    if (!plan && (plan.error().code == ErrorCode::damaged || model::is_newer_data(plan.error()))) {
-      hopeless.push_back(plan.error());
+    // Neither must block the others.
+    if (!plan &&
+        (plan.error().code == ErrorCode::damaged || plan.error().code == ErrorCode::unsupported)) {
+      (plan.error().code == ErrorCode::damaged ? hopeless : undecided).push_back(plan.error());
       continue;
     }
     VARVE_TRY(plan);
@@ -199,6 +200,9 @@ Result<RepairReport> repair_next_tenant(std::span<const Format* const> formats,
   }
   if (broken.empty() && !hopeless.empty()) {
     return std::unexpected(hopeless.front());
+  }
+  if (broken.empty() && !undecided.empty()) {
+    return std::unexpected(undecided.front());
   }
   if (!request.backups.empty() && healthy.backups_found == 0) {
     return refuse_foreign_backups(path, request.backups);
@@ -215,6 +219,12 @@ Result<RepairReport> repair_next_tenant(std::span<const Format* const> formats,
     report.consequences.push_back(model::consequence_of(
         "tenants_remain", model::Bound::exact, others,
         "a repair is also needed by " + model::count_of(others, "other tenant")));
+  }
+  if (!undecided.empty()) {
+    report.consequences.push_back(model::consequence_of(
+        "follow_up", model::Bound::exact, undecided.size(),
+        "this build cannot decide on " + model::count_of(undecided.size(), "other tenant") +
+            "; `varve verify` names the version, key or limit that is needed"));
   }
   return report;
 }

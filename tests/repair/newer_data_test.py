@@ -86,7 +86,7 @@ class NewerData(RepairTest):
         if self.kind == "jss":
             offset = JSS_HEADER_BYTES + 100
         else:
-            offset = contents(self.file)[self.file].index(b"record-0-") + 100
+            offset = contents(self.file)[self.file].rindex(b"record-0-") + 100
         write_at(self.file, offset, b"damaged!" * (PAGE // 256))
 
     def has(self, store, mark):
@@ -240,6 +240,14 @@ class NewerData(RepairTest):
         self.assertEqual(len(self.varve("cat", self.store, expect=3).stdout.splitlines()), COUNT)
         self.assertEqual(contents(self.work), before)
         self.assertIn(mark, self.file.read_bytes())
+
+    def test_an_archive_of_only_newer_blocks_is_not_called_empty(self):
+        self.varve("init", "--format", "jss", "jss")
+        with self.segment_of("jss", self.work / "jss").open("ab") as segment:
+            segment.write(jss_block(1, 8))
+        self.varve("backup", "jss", *KEEP)
+        said = " ".join(self.repair("new", "--restore", "backups", "--yes", expect=1))
+        self.assertNotIn("empty", said)
 
     def test_a_search_past_damage_finds_a_newer_block(self):
         self.begin("jss")

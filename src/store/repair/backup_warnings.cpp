@@ -207,7 +207,9 @@ void warn_of_new_series(const RepairSubject& store, const StoreBackup& backup, R
   const std::string place = io::split_path(backup.path).parent;
   const bool is_chosen_from_directory =
       !store.request.restore.empty() && !is_backup_or_its_store(store.files, store.request.restore);
-  if (is_chosen_from_directory && has_no_record(store, backup.path)) {
+  // Data of a later release may show no record.
+  if (is_chosen_from_directory && !store.files.identity_of(io::join(place, k_newer_name)) &&
+      has_no_record(store, backup.path)) {
     add_first_warning(place +
                           " is the backup of an empty store; if the backup job has run on a new "
                           "machine, fetch the backups that the old one made",

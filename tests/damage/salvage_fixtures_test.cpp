@@ -55,7 +55,8 @@ TEST(SalvageFixtures, OfEveryDamagedOneWhatTheLogShowsIsKeptOrSetAside) {
     std::ranges::replace(text, '\n', ' ');
     receipts += "salvage\t" + text + '\n';
   }
-  EXPECT_EQ(refused, (std::set<std::string>{"jss/invalid/version_2.jss: InvalidFooter",
+  EXPECT_EQ(refused, (std::set<std::string>{"jss/invalid/kind_8.jss: newer-data",
+                                            "jss/invalid/version_2.jss: newer-data",
                                             "tay/stores/invalid/record-flags: newer-data",
                                             "tay/stores/invalid/record-format-2: newer-data",
                                             "tay/stores/invalid/segment-version-2: newer-data",

@@ -546,14 +546,20 @@ TEST_F(JobStoreTest, SalvagesATornTailOnlyWhenAsked) {
 TEST_F(JobStoreTest, DoesNotSalvageAStoreWithOtherFaults) {
   ASSERT_TRUE(store->insert(id(1), job()));
   store.reset();
-  Bytes bytes = files.get(segment_path(1)).value();
-  ASSERT_FALSE(encode_record(99, 1, 2, {}, bytes));
-  bytes.push_back(std::byte{'T'});
-  ASSERT_TRUE(files.put(segment_path(1), bytes));
-  const std::uint64_t before = files.hash();
+  const Bytes whole = files.get(segment_path(1)).value();
   options.salvage_torn_tail = true;
-  EXPECT_EQ(JobStore::open(files, k_root, options).error().code, ErrorCode::damaged);
-  EXPECT_EQ(files.hash(), before);
+  const auto refusal_of_empty_record = [&](std::uint8_t type) {
+    Bytes bytes = whole;
+    EXPECT_FALSE(encode_record(type, 1, 2, {}, bytes));
+    bytes.push_back(std::byte{'T'});
+    EXPECT_TRUE(files.put(segment_path(1), bytes));
+    const std::uint64_t before = files.hash();
+    const ErrorCode code = JobStore::open(files, k_root, options).error().code;
+    EXPECT_EQ(files.hash(), before);
+    return code;
+  };
+  EXPECT_EQ(refusal_of_empty_record(1), ErrorCode::damaged);
+  EXPECT_EQ(refusal_of_empty_record(99), ErrorCode::unsupported) << "a later release's type";
 }
 
 TEST_F(JobStoreTest, HasOneOwner) {

@@ -164,11 +164,13 @@ TEST_F(Epochs, IllegalScheduleRecordsAreDamage) {
                                          {first, schedule_state("s", 1, 3)}}) {
     EXPECT_EQ(verdict_on(plain({}, tail)), "damaged invalid_transition");
   }
-  for (const Typed& record : {advance(8, 0, 2000), advance(8, 0, 100, {{"more", nil()}}),
-                              schedule_registered(std::string(129, 's'), 0, 100),
-                              schedule_state("s", 0, 1, std::vector{str("b"), str("a")})}) {
+  for (const Typed& record :
+       {advance(8, 0, 2000), schedule_registered(std::string(129, 's'), 0, 100),
+        schedule_state("s", 0, 1, std::vector{str("b"), str("a")})}) {
     EXPECT_EQ(verdict_on(plain({}, {record})), "damaged invalid_event");
   }
+  EXPECT_EQ(verdict_on(plain({}, {advance(8, 0, 100, {{"more", nil()}})})),
+            "unknown payload_not_understood");
 }
 
 constexpr const char* k_indexed_jobs = R"(1:completed="one" 2:executing 4:available 5:available)";

@@ -62,7 +62,7 @@ TEST(V2Vectors, RecordsBothWays) {
 
 TEST(V2Vectors, Manifests) {
   VARVE_REQUIRE_SHARED();
-  for (const char* name : {"infinity", "bounded", "maximum"}) {
+  for (const char* name : {"infinity", "bounded", "maximum", "zero"}) {
     SCOPED_TRACE(name);
     const Bytes bytes = fixture_hex(std::string("v2/manifest-") + name + ".hex");
     Manifest manifest;
@@ -74,14 +74,22 @@ TEST(V2Vectors, Manifests) {
     encode_manifest(manifest, again);
     EXPECT_EQ(again, bytes);
   }
-  for (const char* name : {"over_maximum", "empty", "zero", "negative", "float", "extra",
-                           "alternate", "string", "integer", "nil"}) {
+  for (const char* name : {"over_maximum", "empty", "negative", "float", "integer", "nil"}) {
     Manifest manifest;
     const auto fault =
         decode_manifest(fixture_hex(std::string("v2/manifest-") + name + ".hex"), manifest);
     ASSERT_TRUE(fault) << name;
     EXPECT_STREQ(fault->word, "invalid_manifest") << name;
     EXPECT_TRUE(fault->understood) << name;
+  }
+  // A unit or a word that no release has had so far.
+  for (const char* name : {"extra", "alternate", "string"}) {
+    Manifest manifest;
+    const auto fault =
+        decode_manifest(fixture_hex(std::string("v2/manifest-") + name + ".hex"), manifest);
+    ASSERT_TRUE(fault) << name;
+    EXPECT_STREQ(fault->word, "manifest_not_understood") << name;
+    EXPECT_FALSE(fault->understood) << name;
   }
 }
 

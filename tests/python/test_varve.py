@@ -25,8 +25,11 @@ UNPACKED = tempfile.TemporaryDirectory()
 with zipfile.ZipFile(WHEEL) as archive:
     archive.extractall(UNPACKED.name)
 sys.path.insert(0, UNPACKED.name)
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "oracle"))
+import kladde_format  # noqa: E402
 import varve  # noqa: E402
 
+F64_FINGERPRINT = "2b4c342f5433ebe591a1da77e013d1b7"
 FIXTURE_STEP = 1 if os.environ.get("VARVE_TEST_FULL", "0") != "0" else 3
 LINES = {  # a record of each format, with a number in it
     "arena": '{"payload":{"mutations":[{"Atom":{"id":"a%d","vector":{"dim":4096,'
@@ -233,9 +236,24 @@ class Reading(Scratch):
         with varve.open(self.filled("kladde")) as store:
             self.assertEqual(store.get_bytes(3), b"hello")
 
+    def test_a_value_of_a_later_release_is_not_called_damaged(self):
+        # The root is an f64, and the journal has a record with the reserved tag 7.
+        record = b"\x02\x07\x01"
+        epoch = (1).to_bytes(8, "little")
+        journal = record + kladde_format.crc32c(epoch + record).to_bytes(4, "little")
+        for version, expected in (0, ("damaged", 2)), (1, ("unsupported", 3)):
+            slot = kladde_format.pack_slot(
+                0, bytes.fromhex("00 010606f07f 0106000109"), 2, root=1, schema=2,
+                fingerprint=bytes.fromhex(F64_FINGERPRINT), version=version)
+            path = self.scratch / f"{version}.kladde"
+            path.write_bytes(slot + bytes(len(slot)) + journal.ljust(len(slot), b"\0"))
+            with varve.open(path) as store, self.assertRaises(varve.Error) as raised:
+                store.value()
+            self.assertEqual((raised.exception.code, raised.exception.exit_code), expected)
+
     def test_a_value_keeps_infinities_and_nan(self):
         header = {"root_allocation": 1, "schema_table": 2, "consolidator_state": 0,
-                  "root_fingerprint": "2b4c342f5433ebe591a1da77e013d1b7"}
+                  "root_fingerprint": F64_FINGERPRINT}
         for name, top_bytes in (("inf", "f07f"), ("-inf", "f0ff"), ("nan", "f87f")):
             path = self.scratch / f"{name}.kladde"
             varve.create(path, "kladde")

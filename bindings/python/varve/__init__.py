@@ -255,8 +255,12 @@ class Store:
         for finding in self.findings:
             if finding["severity"] == "error":
                 error = Error(f"{self.path}: {finding['message']}")
-                limit = finding["code"] == "limit"
-                error.code, error.exit_code = ("limit", 3) if limit else ("damaged", 2)
+                if finding["code"] == "limit":
+                    error.code, error.exit_code = "limit", 3
+                elif finding["verdict"] == "unknown":
+                    error.code, error.exit_code = "unsupported", 3
+                else:
+                    error.code, error.exit_code = "damaged", 2
                 error.path, error.reason = self.path, finding["code"]
                 raise error
         return document["resolved"]

@@ -21,7 +21,7 @@ constexpr std::size_t k_max_idle_cursors = 16;
 constexpr std::size_t k_max_idle_cursor_bytes = std::size_t{4} << 20;
 
 // Of two marks that are not past a record, the one from which it is easier to reach.
-const RecordMark& later_mark(const RecordMark& one, const RecordMark& other) {
+RecordMark later_mark(const RecordMark& one, const RecordMark& other) {
   return one.place < other.place ? other : one;
 }
 

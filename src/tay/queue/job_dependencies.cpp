@@ -36,9 +36,11 @@ void JobEngine::apply_gates() {
 }
 
 Result<std::uint64_t> JobEngine::tend_gates(std::uint64_t max_jobs) {
-  const std::uint64_t now = now_ms();
-  while (const auto key = dependencies_.take_due_key(now)) {
-    apply_gate(*key);
+  if (dependencies_.next_ms() != k_nil) {  // most queues have no gates, and need no clock here
+    const std::uint64_t now = now_ms();
+    while (const auto key = dependencies_.take_due_key(now)) {
+      apply_gate(*key);
+    }
   }
   std::uint64_t woken = 0;
   while (woken < max_jobs) {

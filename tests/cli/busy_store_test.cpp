@@ -16,6 +16,7 @@
 #include <mutex>
 #include <random>
 #include <ranges>
+#include <regex>
 
 #include "base/bytes.hpp"
 #include "tests/cli/fake_format.hpp"
@@ -207,10 +208,9 @@ const std::vector<BusyCommand> k_busy_commands = {
      has_the_count},
     {{"diff", "store", "first", "--only", "log", "--brief"},
      [](const std::string& out, const BusyMoment& moment) {
-       unsigned same = 0;
-       unsigned own = 0;
-       return std::sscanf(out.c_str(), "log: %u %*s the same, %u", &same, &own) == 2 &&
-              std::to_string(same + own) == busy_count(moment);
+       std::smatch counts;
+       return std::regex_search(out, counts, std::regex(R"(^log: (\d+) \S+ the same, (\d+))")) &&
+              std::to_string(std::stoul(counts[1]) + std::stoul(counts[2])) == busy_count(moment);
      }},
     {{"backup", "store", "-o", "copy"}, has_the_rows, "copy/store"},
     {{"salvage", "store", "-o", "copy"}, has_as_many_rows, "copy"},

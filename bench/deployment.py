@@ -60,7 +60,7 @@ def sqlite_client(database: Any) -> Iterator[Client]:
             return False
         return True
 
-    connection = sqlite3.connect(database.path, LIMIT_S, isolation_level=None)
+    connection = sqlite3.connect(database.path, timeout=LIMIT_S, isolation_level=None)
     with contextlib.closing(connection):
         connection.execute("pragma synchronous = normal")
         yield run

@@ -66,7 +66,8 @@ class ApplicationTest(RecordTest):
         self.stream.oldest = len(self.stream.messages)
 
     def sql(self, text):
-        with contextlib.closing(sqlite3.connect(self.database, PATIENCE_S)) as database, database:
+        database = sqlite3.connect(self.database, timeout=PATIENCE_S)
+        with contextlib.closing(database), database:
             return [row if len(row) > 1 else row[0] for row in database.execute(text)]
 
     def shown(self):

@@ -17,6 +17,7 @@
 #include "engine/other_reading.hpp"
 #include "engine/replace/event_journal.hpp"
 #include "engine/replace/replace_whole.hpp"
+#include "engine/replace/saved_access.hpp"
 #include "engine/replace/store_guard.hpp"
 #include "engine/salvage_context.hpp"
 #include "engine/salvage_output.hpp"
@@ -66,7 +67,11 @@ class InPlaceSalvage {
         request_(trial.request),
         source_(trial.source),
         faults_(trial.faults),
-        report_(trial.report) {
+        report_(trial.report),
+        used_copies_(source_->outcome().used_copies) {
+    if (!trial.facts.taken_from.empty()) {
+      used_copies_.push_back(trial.facts.taken_from);
+    }
     request_.max_loss = {};  // the dry run has checked it
   }
 
@@ -90,6 +95,9 @@ class InPlaceSalvage {
     replacement.confirm = [&](const std::string& staged, const std::string& kept) -> Result<void> {
       VARVE_TRY(rewrite_receipt(staged, kept));
       VARVE_TRY(guard.share_access(staged, log_files()));
+      for (const std::string& copy : used_copies_) {
+        VARVE_TRY(limit_to_saved_access(format_, files_, copy, path_, staged));
+      }
       VARVE_TRY(give_lost_bytes_to_owner(guard, staged));
       event.loss = is_lossless() ? StoreEvent::Loss::none : StoreEvent::Loss::unknown;
       return describe ? describe(staged, event) : Result<void>();
@@ -307,6 +315,7 @@ class InPlaceSalvage {
   std::shared_ptr<SalvageSource> source_;
   const SalvageFaults& faults_;
   SalvageReport report_;
+  std::vector<std::string> used_copies_;
   std::set<std::string> intact_;
 };
 

@@ -16,6 +16,7 @@
 #include "engine/other_reading.hpp"
 #include "engine/replace/replace_whole.hpp"
 #include "engine/replace/salvage_trial.hpp"
+#include "engine/replace/saved_access.hpp"
 #include "engine/replace/store_guard.hpp"
 #include "engine/replace/store_history.hpp"
 #include "engine/tree_copy.hpp"
@@ -25,7 +26,9 @@
 #include "model/descriptor.hpp"
 #include "model/effect.hpp"
 #include "model/job_queue_format.hpp"
+#include "model/newer_data.hpp"
 #include "store/backup/backup_directory.hpp"
+#include "store/backup/backup_series.hpp"
 #include "store/backup/backup_verdict.hpp"
 #include "store/backup/restore_places.hpp"
 #include "store/backup/restored_access.hpp"
@@ -139,7 +142,9 @@ class Restorer {
   Result<void> prepare_replacement(const std::string& staged) const {
     VARVE_TRY(keep_intent(staged));
     renew_reserve(staged);
-    return guard_->share_access(staged, {});
+    VARVE_TRY(guard_->share_access(staged, {}));
+    return model::limit_to_saved_access(*source_.format, files_, source_.store, request_.target,
+                                        staged);
   }
 
   // No backup has the reserve. Only the old store shows whether a queue is one that keeps it.
@@ -466,6 +471,11 @@ class Restorer {
     if (io::split_path(source_.directory).name.ends_with(model::k_unverified_suffix)) {
       warning += warning.empty() ? "" : "; ";
       warning += "this backup did not pass its verification, so run `varve verify` on the store";
+    }
+    if (files_.identity_of(io::join(source_.directory, k_newer_name))) {
+      warning += warning.empty() ? "" : "; ";
+      warning += "this backup has data of a later release, for which ";
+      warning += model::k_newer_data_advice;
     }
     if (!warning.empty()) {
       out.detail.set("warning", warning);

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 if(TARGET varve_tool AND Python_EXECUTABLE)
   foreach(name access_list advice command gap_list gap_states lost_terms monitor moved_store
-               newer_data outside_keys replaced_store)
+               newer_data outside_keys replaced_store second_loss)
     add_test(NAME repair.${name}
              COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/${name}_test.py")
     set_tests_properties(repair.${name} PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")

@@ -269,6 +269,18 @@ Result<model::Succession> compare_histories(const CopyHistory& then, const CopyH
   return now.count.since_epoch > then.epoch ? rewritten : undecided;
 }
 
+// A fill, and the salvage of a span file, keep the epochs and the pages. The latter may replace the
+// older header, or go back to it without a loss.
+Result<bool> is_loss_in_same_history(CopyHistory then, const CopyHistory& now) {
+  then.slots.slot[(then.epoch + 1) % k_slot_count] = Slot();
+  VARVE_ASSIGN(const model::Succession flushes, compare_flushes(then, now, nullptr));
+  if (flushes != model::Succession::contained || now.epoch < then.epoch) {
+    return false;
+  }
+  VARVE_ASSIGN(const model::Succession found, compare_histories(then, now));
+  return found == model::Succession::lost;
+}
+
 Result<bool> continues_document(const model::ChangedFile& file) {
   static_assert(model::ChangedFile::k_block_bytes == k_page_bytes);
   VARVE_ASSIGN(const CopyHistory then, read_history(file.earlier));
@@ -320,7 +332,9 @@ Result<model::Succession> compare_copies(const model::CopyPair& pair) {
   VARVE_ASSIGN(const CopyHistory now, read_history(*later));
   VARVE_ASSIGN(const model::Succession found, compare_histories(then, now));
   if (pair.replaced && found == lost) {
-    return undecided;  // a salvage starts a new history, loss or no loss
+    // A salvage may start a new history, loss or no loss.
+    VARVE_ASSIGN(const bool is_lost, is_loss_in_same_history(then, now));
+    return is_lost ? lost : undecided;
   }
   if (!pair.replaced || found != undecided || now.epoch < then.epoch) {
     return found;

@@ -7,6 +7,7 @@
 #include "engine/verdict_sink.hpp"
 #include "kladde/commands/rows.hpp"
 #include "kladde/commands/view.hpp"
+#include "kladde/read/journal_repair.hpp"
 #include "kladde/state/span_world.hpp"
 
 namespace varve::kladde {
@@ -109,6 +110,9 @@ Result<VerifyReport> View::verify_spans(FindingSink& findings) const {
   report.path = path_;
   report.format = "kladde";
   VARVE_ASSIGN(report.verdict, check_spans({}, world, findings));
+  if (world.unproven_at) {
+    findings.add(unproven_tail_note(*world.unproven_at, world.transactions));
+  }
   report.version = world.header().format_version;
   report.counts.files = 1;
   report.counts.segments = 1;

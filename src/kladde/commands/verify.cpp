@@ -11,6 +11,7 @@
 #include "engine/verify_progress.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/read/data_pages.hpp"
+#include "kladde/read/journal_repair.hpp"
 #include "kladde/read/lost_header.hpp"
 #include "kladde/read/newer.hpp"
 #include "kladde/read/reach.hpp"
@@ -128,11 +129,7 @@ void report_tail(const Journal& journal, FindingSink& findings) {
                       "); the format opens the store without the unfinished one";
     findings.add(std::move(finding));
   } else if (!journal.tail_is_zero && !journal.corrupt) {
-    finding.severity = Severity::note;
-    finding.code = word::unproven_tail;
-    finding.message =
-        "the bytes after the last complete transaction cannot be distinguished from stale ones";
-    findings.add(std::move(finding));
+    findings.add(unproven_tail_note(finding.offset, journal.transactions));
   }
 }
 

@@ -191,6 +191,18 @@ Finding corrupt_transaction(const CorruptByte& corrupt, Place start, std::uint64
   return finding;
 }
 
+Finding unproven_tail_note(std::uint64_t offset, std::uint64_t transactions) {
+  Finding finding;
+  finding.severity = Severity::note;
+  finding.code = word::unproven_tail;
+  finding.offset = offset;
+  finding.unit = "transaction";
+  finding.index = transactions;
+  finding.message =
+      "the bytes after the last complete transaction cannot be distinguished from stale ones";
+  return finding;
+}
+
 Result<std::optional<CorruptByte>> find_corrupt_byte(PageReader& pages, std::uint64_t epoch,
                                                      const Checkpoint& start,
                                                      std::uint64_t max_bytes, RecordCheck decodes) {

@@ -26,6 +26,9 @@ struct CorruptByte {
 // The finding of damage, for the transaction of that index which begins at `start`.
 Finding corrupt_transaction(const CorruptByte& corrupt, Place start, std::uint64_t index);
 
+// The note for other bytes than zeros at `offset`, where a journal ends after `transactions`.
+Finding unproven_tail_note(std::uint64_t offset, std::uint64_t transactions);
+
 // Whether the record bytes of a transaction are well formed.
 using RecordCheck = bool (*)(base::ByteSpan records);
 

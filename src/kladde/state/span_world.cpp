@@ -399,6 +399,12 @@ class SpanLoad {
     } else if (stop == StopReason::pointer_past_end && world_.file_bytes % k_page_bytes != 0) {
       end_as_torn(world_.page_count * k_page_bytes,
                   "the file ends in a partial page, so its journal may have been cut off");
+    } else if (place.page >= k_first_free_page && place.page < reader.page_count()) {
+      VARVE_ASSIGN(const base::ByteSpan page, reader.page(place.page));
+      if (std::ranges::any_of(page.subspan(place.offset),
+                              [](std::byte b) { return b != std::byte{0}; })) {
+        world_.unproven_at = place.file_offset();
+      }
     }
     return false;
   }

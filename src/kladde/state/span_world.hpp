@@ -58,6 +58,7 @@ struct SpanWorld {
   std::uint64_t records = 0;
   StopReason stop = StopReason::none;         // of that segment
   std::optional<std::uint64_t> torn_at;       // the file offset after the last valid transaction
+  std::optional<std::uint64_t> unproven_at;   // likewise, if bytes follow that may be stale
   std::optional<std::uint64_t> missing_page;  // with the external bytes that the next one lacks
 
   PageSet bad_pages;                // table and data pages in use that are corrupt or missing

@@ -231,6 +231,12 @@ TEST_F(SpanText, ChecksumMismatchesAreDamage) {
   EXPECT_EQ(outcome(), "damaged page-check");
 }
 
+TEST_F(SpanText, AJournalThatEndsInOtherBytesThanZerosGetsANote) {
+  journal(2, 4, {"00 01 73", "00 01 69"});
+  std::fill_n(bytes_.begin() + 4 * k_page_bytes, 8, std::byte{'#'});
+  EXPECT_EQ(outcome(), R"(clean unproven-tail "tea")");
+}
+
 TEST_F(SpanText, WhatThisBuildDoesNotKnowIsNotDamage) {
   // An unknown escape, a range past the end, a cut that is pasted twice, a seal that is not alone.
   for (const char* records :

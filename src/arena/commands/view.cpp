@@ -6,6 +6,7 @@
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_walk.hpp"
+#include "arena/read/store_around.hpp"
 #include "arena/warm/key_trial.hpp"
 #include "base/format.hpp"
 #include "base/reasons.hpp"
@@ -116,6 +117,12 @@ Json layout_json(const StoreMap& map) {
 Result<StoreInfo> ArenaView::info() {
   // Headers of so much are read in about a second; beyond it only those of the last segment.
   constexpr std::uint64_t k_quick_bytes = std::uint64_t{2} << 30;
+  // The store's counts would pass for those of the log.
+  for (const Finding& finding : map_.findings) {
+    if (finding.code == k_log_beside_store) {
+      return fail(ErrorCode::unsupported, finding.code, finding.message, map_.path);
+    }
+  }
   StoreInfo out;
   out.format = "arena";
   out.version = map_.geometry.version;

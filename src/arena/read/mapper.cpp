@@ -34,8 +34,6 @@ std::string editing_trace(std::string_view text, bool is_bare_name) {
   return {};
 }
 
-constexpr const char* k_log_beside_store = "log-beside-store";
-
 bool is_part_of_log(const io::DirectoryEntry& entry) {
   return entry.identity.type == io::FileType::directory ? valid_generation_name(entry.name)
                                                         : segment_number(entry.name).has_value();
@@ -184,7 +182,8 @@ class Mapper {
     }
     const std::string message =
         "this directory has both a log and a store of Warm, as after Warm was given a log's path; "
-        "to use the log again, move vectors_data.bin, store.json and store.json.crc32 elsewhere";
+        "to use the log again, move Warm's files elsewhere: vectors_data.bin, store.json, "
+        "store.json.crc32, and any master.key, key.check, documents.text or audit.effects.bin";
     if (options_.engine == nullptr) {  // the caller wants the log
       return fail(ErrorCode::unsupported, k_log_beside_store, message, map_.path);
     }

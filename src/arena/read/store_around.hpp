@@ -11,6 +11,9 @@
 
 namespace varve::arena {
 
+// Of a directory that has a log of its own as well as a store.
+inline constexpr const char* k_log_beside_store = "log-beside-store";
+
 struct StoreAround {
   std::unique_ptr<io::Directory> store;  // null: none was found
   std::optional<Error> unlockable;       // why none was found although there may be one

@@ -21,6 +21,7 @@ TEST(LogBesideStore, IsRefusedUntilTheStoreIsMovedAway) {
 
   const auto view = open_view(files, path);
   EXPECT_EQ(verify(*view).words(Severity::warning), "log-beside-store");
+  EXPECT_EQ(view->info().error().reason, "log-beside-store");
   EXPECT_EQ(scan(*view).verdict, Verdict::unknown);
   EXPECT_EQ(varve::Log::open(path).error().reason, "log-beside-store");
   EXPECT_EQ(format().compact(files, path, {}).error().reason, "log-beside-store");

@@ -54,7 +54,7 @@ export async function ask(path, parameters = {}, { signal, method = "GET" } = {}
       if (response.status === 200) return { ...json, asOf: Date.now() - 1000 * response.headers.get("Age") };
       if (response.status !== 202) {
         throw { title: titles[response.status], message: json.message, status: response.status,
-          code: json.code };
+          code: json.code, reason: json.reason };
       }
       if (json.check?.needs_asking) {
         throw { title: "The store has not been checked. ", message: "Large stores are checked only on request. " +

@@ -33,7 +33,7 @@ async function activity(context) {
   const tables = new Map(context.kept.tables.all.toReversed().map(({ type, name }) => [type, name]));
   const told = await context.api.ask("activity", {}, { signal: context.signal });
   const unreadable = Number(told.unreadable_blocks);
-  const omission = unreadable ? notice(`The counts leave out ${counted(unreadable, "unreadable block")}. The overview says how to run varve repair.`) : "";
+  const omission = unreadable ? notice(`The counts leave out ${counted(unreadable, "unreadable block")}. The overview says why, and what to do.`) : "";
   if (told.buckets.length === 0) return [omission || empty("The archive has no events yet.")];
   const all = told.series.map(({ name, total }, i) => ({ name: textOf(name), total: Number(total), indexes: [i] }));
   const largest = all.filter((one) => one.name).sort((a, b) => b.total - a.total).slice(0, colouredSeries);

@@ -61,10 +61,25 @@ function consumersOf(context, consumers = {}) {
   return rows.length ? card("Consumers", grid(["name", "next record", "records behind"], rows, "consumers")) : "";
 }
 
+// A server's data directory has no log of its own, because each tenant numbers its records itself.
+async function tenants(context) {
+  const told = await context.api.ask("overview", {}, { signal: context.signal });
+  context.dated(told);
+  const rows = (told.store.info?.detail.tenants ?? []).map((one) =>
+    [one.name ?? "", one.path, one.records ?? one.refused ?? "unknown"]);
+  context.panel.replaceChildren(el("div", { class: "head" }, el("h2", {}, "Tenants")),
+    el("p", { class: "soft" }, "This is a server's data directory. ",
+      el("a", { href: context.address("records") }, "Records"), " lists the records of all its tenants."),
+    grid(["tenant", "path", "records"], rows));
+}
+
 export async function newestRecords(context) {
   const { panel, api, signal, parameters: { start, generation, to } } = context;
   const told = await api.ask("records", { reverse: 1, numbers: 1, "f.number": to && `..${to}`, start, generation,
-    limit: pageSize }, { signal });
+    limit: pageSize }, { signal }).catch((error) => {
+    if (error.reason !== "tenants") throw error;
+  });
+  if (!told) return tenants(context);
   context.dated(told);
   const rows = told.rows.map(({ record }) => [
     el("a", { href: context.address("record", { key: logKey(record) }) }, record.number ?? "none"),

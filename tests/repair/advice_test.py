@@ -43,6 +43,19 @@ class Advice(RepairTest):
             self.assertIn("start the feed", self.said(verb, store))
             self.assertIn("take a new one", self.said(verb, "copy"))
 
+    def test_the_backup_of_a_log_beside_a_store_is_not_called_damaged(self):
+        self.varve("init", "--as", "log", "log")
+        self.varve("append", "log", "--lines", feed="one\n")
+        self.varve("init", "--format", "arena", "store")
+        moved = [one.rename(self.work / "log" / one.name) for one in self.work.glob("store/*")]
+        self.assertIn("master.key", self.varve("info", "log", expect=3).stderr)
+        keep = ("--into", "backups", "--keep-last", 1)
+        self.varve("backup", "log", *keep, expect=3)
+        for one in moved:
+            one.rename(self.work / "store" / one.name)
+        warning = self.varve("backup", "log", *keep).stderr
+        self.assertIn("(log-beside-store); rename it to keep it for good, or delete it", warning)
+
 
 class Monitoring(RepairTest):
     def problems(self, age="2d", expect=2):

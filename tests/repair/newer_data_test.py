@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Stores with an intact unit of a later release, in each format: no command drops that unit."""
 import json
+import os
 import random
 import struct
 import sys
@@ -104,6 +105,7 @@ class NewerData(RepairTest):
         consent = ("--yes", "--discard-newer", "--accept-unproven")
         refusal = self.varve("repair", self.store, *consent, *backups, expect=3).stderr
         self.assertIn("a newer Varve, or the engine", refusal)
+        self.assertIn("--restore", refusal)
         fill = ("--fill-from", "backups") if backups else ()
         self.varve("salvage", "--replace", self.store, *fill, expect=3)
         self.assertEqual(contents(self.work), before)
@@ -163,7 +165,51 @@ class NewerData(RepairTest):
                                  self.varve("verify", self.store, expect=2).stdout)
                 self.assert_no_repair()
                 self.assert_no_repair("--backups", "backups")
-                self.varve("backup", self.store, *KEEP, expect=2)
+                said = (self.varve("backup", self.store, *KEEP, expect=2).stderr,
+                        self.varve("verify", "--max-age", "1h", "backups", expect=2).stdout)
+                for advice in said:
+                    self.assertIn("--restore", advice)
+                    self.assertNotIn("--backups", advice)
+
+    def lose_only_newer_unit(self, kind):
+        """Damages it after a backup, and returns bytes that only it had."""
+        self.begin(kind)
+        mark = self.add_newer()
+        self.varve("backup", self.store, *KEEP)
+        offset = contents(self.file)[self.file].rindex(mark)
+        write_at(self.file, offset + len(mark) - 7, b"#######")
+        return mark
+
+    def test_no_repair_drops_a_damaged_one_that_the_backup_has(self):
+        for kind in KINDS:
+            with self.subTest(kind):
+                mark = self.lose_only_newer_unit(kind)
+                before = contents(self.work)
+                done = self.varve("repair", self.store, "--backups", "backups", "--yes",
+                                  "--discard-newer", "--accept-unproven", expect=None)
+                if done.returncode == 3:
+                    self.assertEqual(contents(self.work), before)
+                    self.assertIn(f"--restore backups/{self.backups()[0].name}", done.stderr)
+                else:
+                    self.assertTrue(self.has(self.store, mark), done)
+
+    def test_the_last_backup_with_one_stays(self):
+        for kind in KINDS:
+            with self.subTest(kind):
+                mark = self.lose_only_newer_unit(kind)
+                self.varve("repair", self.store, "--yes", expect=None)
+                for _ in range(3):
+                    self.assertIn("is kept", self.varve("backup", self.store, *KEEP).stderr)
+                self.assertTrue(self.has(self.work / "backups", mark))
+                self.varve("verify", "--max-age", "1h", "backups", expect=2)
+
+    def test_an_archive_that_has_lost_its_newer_end_is_not_healthy(self):
+        self.begin("jss")
+        end = self.end()
+        self.add_newer()
+        self.varve("backup", self.store, *KEEP)
+        os.truncate(self.file, end)
+        self.varve("repair", self.store, "--backups", "backups", expect=3)
 
     def test_its_backups_are_pruned_except_for_the_last_that_is_understood(self):
         for kind in KINDS:
@@ -215,6 +261,7 @@ class NewerData(RepairTest):
                     self.assertTrue(self.has(self.store, mark))
                     self.assertEqual("its jobs cannot be held" in said, kind == "tay2", said)
                     self.assertNotIn("a fault remains", said)
+                    self.assertIn("data of a later release", said)
                     remove(self.store)
 
     def test_a_backup_that_an_earlier_release_has_not_verified_gets_its_name(self):

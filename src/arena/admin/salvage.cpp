@@ -20,6 +20,7 @@
 #include "arena/warm/key_trial.hpp"
 #include "arena/warm/newer_frames.hpp"
 #include "base/reasons.hpp"
+#include "engine/outside_key.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/verdict_sink.hpp"
 #include "model/beyond_salvage.hpp"
@@ -444,6 +445,12 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   });
   if (hindrance != map.findings.end()) {
     return fail(to_error(*hindrance).code, hindrance->code, hindrance->message, path);
+  }
+  for (Finding& finding : map.findings) {
+    if (model::shows_absent_outside_key(finding) &&
+        request.options.contains(model::k_key_is_optional_option)) {
+      finding.severity = Severity::note;
+    }
   }
   VARVE_ASSIGN(const auto old_places, read_places_to_salvage(map));
   // Without a checksum, an unknown encoder is the only sign of a corrupt store.json.

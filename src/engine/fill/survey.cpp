@@ -9,6 +9,7 @@
 #include "engine/fill/fill_rules.hpp"
 #include "engine/function_sink.hpp"
 #include "engine/other_reading.hpp"
+#include "engine/outside_key.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
 
@@ -66,6 +67,9 @@ Result<FillSurvey> survey_store(const Format& format, io::FileSystem& files,
     found.findings().push_back(*newer);
   }
   for (const Finding& finding : found.findings()) {
+    if (shows_absent_outside_key(finding) && request.options.contains(k_key_is_optional_option)) {
+      continue;
+    }
     if (finding.severity != Severity::note) {
       out.faults.push_back(finding);
     }

@@ -20,6 +20,7 @@
 #include "io/publish.hpp"
 #include "io/read_meter.hpp"
 #include "model/consequences.hpp"
+#include "model/newer_data.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/backup_verdict.hpp"
 #include "store/backup/series_pruning.hpp"
@@ -197,7 +198,7 @@ class SeriesBackup {
     }
     staging.reset();
     if (!verified) {
-      return give_up(std::move(verified).error(), staged, run_.place_of(name));
+      return give_up(std::move(verified).error(), staged, run_.place_of(name), verdict);
     }
     if (!stuck.empty()) {
       report->detail.set("unfinished_copies", Json::Array(stuck.begin(), stuck.end()));
@@ -274,13 +275,17 @@ class SeriesBackup {
   }
 
   // `error` is that of the verification of `staged`, which has since moved to `place`.
-  std::unexpected<Error> give_up(Error error, const std::string& staged,
-                                 const std::string& place) const {
+  std::unexpected<Error> give_up(Error error, const std::string& staged, const std::string& place,
+                                 const BackupVerdict& verdict) const {
     if (error.path.starts_with(staged)) {
       error.path.replace(0, staged.size(), place);
     }
     if (error.reason == k_unverified_reason) {
       error.message = thin_after(place);
+      if (verdict.has_newer_data()) {
+        error.reason = reasons::k_newer_data;
+        error.message += "; " + advice_on_damaged_newer_store(run_.path);
+      }
     }
     return std::unexpected(std::move(error));
   }

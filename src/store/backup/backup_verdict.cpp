@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/backup/backup_verdict.hpp"
 
-#include "base/reasons.hpp"
+#include "base/format.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/fill/survey.hpp"
+#include "engine/outside_key.hpp"
 #include "model/descriptor.hpp"
 #include "model/lost_records.hpp"
 #include "model/newer_data.hpp"
+#include "model/repair_advice.hpp"
 
 namespace varve::store {
 
@@ -15,7 +17,7 @@ namespace {
 // Whether the finding says no more than that this build cannot interpret intact data.
 bool is_opaque_data(const Format& format, const Finding& finding) {
   return finding.is_newer ||
-         (finding.verdict == Verdict::unknown && finding.code == reasons::k_key_missing &&
+         (model::shows_absent_outside_key(finding) &&
           io::split_path(finding.file).name == format.descriptor().outside_key.file);
 }
 
@@ -33,6 +35,13 @@ void BackupVerdict::add(Finding finding) {
 bool BackupVerdict::is_good(Verdict verdict) const {
   const bool is_only_opaque = verdict == Verdict::unknown && has_opaque_data_ && !has_other_error_;
   return (verdict <= Verdict::torn || is_only_opaque) && !lacks_records_;
+}
+
+std::string advice_on_damaged_newer_store(const std::string& store) {
+  return base::format(
+      "the store also has data of a later release, so to repair it, {}; `{} --restore BACKUP` goes "
+      "back to a backup instead",
+      model::k_newer_data_advice, model::repair_command(store));
 }
 
 Result<bool> find_newer_data(const Format& format, io::FileSystem& files, const std::string& path,

@@ -34,6 +34,10 @@ class BackupVerdict final : public FindingSink {
   bool was_written_to_ = false;
 };
 
+// For a store with both damage and newer data, which no other repair accepts. To follow a
+// semicolon.
+std::string advice_on_damaged_newer_store(const std::string& store);
+
 // Verifies the store at `path`, which may be damaged, missing or partly unreadable. True if a later
 // release has written any of its units.
 Result<bool> find_newer_data(const Format& format, io::FileSystem& files, const std::string& path,

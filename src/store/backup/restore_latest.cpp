@@ -11,6 +11,7 @@
 #include "io/join.hpp"
 #include "model/consequences.hpp"
 #include "store/backup/restore_places.hpp"
+#include "store/backup/spared_parts.hpp"
 
 namespace varve::store {
 
@@ -96,6 +97,15 @@ Result<LatestBackup> find_latest_backup(std::span<const Format* const> formats,
     });
     if (rival != entries.end()) {
       warnings.push_back(two_stores_warning(rival->name));
+    }
+    VARVE_ASSIGN(const RestoreSource source, find_restore_source(formats, files, place));
+    std::vector<std::string> older;
+    for (auto one = std::next(entry); one != entries.end(); ++one) {
+      older.push_back(io::join(io::join(directory, one->name), source.catalogue.store));
+    }
+    if (std::string warning = warning_of_older_key(*source.format, files, source.store, older);
+        !warning.empty()) {
+      warnings.push_back(std::move(warning));
     }
     return LatestBackup{place, std::move(warnings), {std::next(entry), entries.end()}};
   }

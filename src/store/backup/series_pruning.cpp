@@ -76,7 +76,7 @@ class SeriesPruning {
                                  marked.error().text() + ")");
         }
       }
-      if (const std::string why = why_kept(plan[i], facts_[i], surveyed_[i].error);
+      if (const std::string why = why_kept(plan[i], facts_[i], surveyed_[i]);
           !why.empty() && !(is_accepted && is_silent_once_accepted(plan[i]))) {
         out.warnings.push_back(base::format("{} is kept: {}", name, why));
       }
@@ -136,8 +136,9 @@ class SeriesPruning {
 
  private:
   struct Surveyed {
-    std::string error;         // the first
-    bool is_compared = false;  // in this run, as is needed before its removal
+    Error error;                       // the first
+    bool has_lost_newer_data = false;  // the later copy has no data of a later release
+    bool is_compared = false;          // in this run, as is needed before its removal
   };
 
   std::string place_of(const std::string& name) const { return run_.place_of(name); }
@@ -323,7 +324,11 @@ class SeriesPruning {
     facts.repaired = since.has_lossy_event || (has_damage_ended && !since.has_event);
     const bool replaced =
         facts.recreated || facts.repaired || facts.held || since.has_lossless_salvage;
-    if (!replaced && is_vouched_for(index, later)) {
+    VARVE_ASSIGN(const bool was_newer, has_newer_data(place_of(entry.name)));
+    VARVE_ASSIGN(const bool is_newer, has_newer_data(later));
+    const bool has_lost_newer_data = was_newer && !is_newer;
+    surveyed_[index].has_lost_newer_data = has_lost_newer_data;
+    if (!replaced && !has_lost_newer_data && is_vouched_for(index, later)) {
       facts.succession = model::Succession::undecided;  // a drop may have hidden some records
       return {};
     }
@@ -339,13 +344,20 @@ class SeriesPruning {
         found = model::Succession::undecided;
       }
     }
-    VARVE_ASSIGN(const bool was_newer, has_newer_data(place_of(entry.name)));
-    VARVE_ASSIGN(const bool is_newer, has_newer_data(later));
     if (facts.verified && (was_newer || is_newer)) {
       found = compare_opaque_copies(run_.format, run_.files, copy_in(entry.name),
                                     store_path(run_.files, later), std::move(found));
     }
     VARVE_ASSIGN(facts.succession, std::move(found));
+    // This build cannot determine whether a writer has removed that data on purpose.
+    if (has_lost_newer_data) {
+      facts.succession = std::max(*facts.succession, model::Succession::unexplained);
+    }
+    // An archive's newer rows are not among those that were compared, so a repair may have lost
+    // one.
+    if (was_newer && facts.repaired && run_.format.descriptor().repair.lists_gaps) {
+      facts.succession = std::max(*facts.succession, model::Succession::undecided);
+    }
     // No writer can have made the later file from this one if it existed at that time.
     if (facts.succession == model::Succession::rewritten &&
         entry.seen.coexisted_with({now->birth, UINT64_MAX})) {
@@ -420,7 +432,7 @@ class SeriesPruning {
         std::erase_if(verified, [&](const std::string& next) { return abandoned.contains(next); });
       }
       if (const auto examined = examine(i, verified, i >= due, precedes_loss); !examined) {
-        surveyed_[i].error = examined.error().text();
+        surveyed_[i].error = examined.error();
       }
       if (facts_[i].verified) {
         verified.push_back(place);
@@ -431,7 +443,7 @@ class SeriesPruning {
     for (std::size_t i = 0; i < facts_.size(); ++i) {
       if (const auto found = parts.add_older(copy_in(run_.earlier[i].name), facts_[i]); !found) {
         facts_[i].use = BackupFacts::Use::unknown;
-        surveyed_[i].error = found.error().text();
+        surveyed_[i].error = found.error();
       }
     }
     return plan_pruning(facts_, keep_last);
@@ -443,6 +455,9 @@ class SeriesPruning {
     if (then && run_.history &&
         model::changes_between(*then, *run_.history).cause == model::Changes::Cause::accepted) {
       return true;
+    }
+    if (has_newer_data(place_of(name)) != false) {
+      return false;  // the comparison below cannot see those rows
     }
     return lacks_only_closed_gaps(run_.format, run_.files, copy_in(name),
                                   store_path(run_.files, newest_), run_.open_options()) == true;
@@ -513,7 +528,7 @@ class SeriesPruning {
   }
 
   // Empty if nothing needs saying.
-  std::string why_kept(BackupFate fate, const BackupFacts& facts, const std::string& error) const {
+  std::string why_kept(BackupFate fate, const BackupFacts& facts, const Surveyed& surveyed) const {
     // A damaged backup may number its records wrongly, so it proves no loss.
     switch (fate == BackupFate::last_copy && !facts.verified ? BackupFate::before_replacement
                                                              : fate) {
@@ -525,7 +540,12 @@ class SeriesPruning {
         return facts.use == BackupFacts::Use::has_other_files ? "files were added to it"
                                                               : "it was written to";
       case BackupFate::unchecked:
-        return "it could not be checked (" + error + ")";
+        // No later run will understand it either.
+        if (!facts.verified && surveyed.error.code == ErrorCode::unsupported) {
+          return "this build cannot compare it with later backups (" + surveyed.error.reason +
+                 "); rename it to keep it for good, or delete it";
+        }
+        return "it could not be checked (" + surveyed.error.text() + ")";
       case BackupFate::last_intact:
         return "it has the last intact " + facts.intact_part +
                (facts.part_is_missing
@@ -542,6 +562,10 @@ class SeriesPruning {
         return "it has records that the store has lost since; rename it to keep it for good, or "
                "delete it";
       case BackupFate::before_replacement:
+        if (surveyed.has_lost_newer_data) {
+          return "it has data of a later release, which the store no longer has; rename it to keep "
+                 "it for good, or delete it";
+        }
         return "it may have records that the store has lost, because the store was damaged, "
                "repaired or replaced since; rename it to keep it for good, or delete it";
       default:

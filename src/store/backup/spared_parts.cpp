@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/format.hpp"
 #include "engine/backup/side_files.hpp"
 #include "engine/fill/fill_rules.hpp"
 #include "engine/function_sink.hpp"
@@ -35,6 +36,44 @@ bool are_equal_side_files(io::FileSystem& files, const std::string& one, const s
 }
 
 }  // namespace
+
+Result<std::vector<std::string>> keys_only_in(const Format& format, io::FileSystem& files,
+                                              const std::string& earlier,
+                                              const std::string& later) {
+  std::vector<std::string> keys;
+  const model::FormatDescriptor& rules = format.descriptor();
+  if (rules.outside_key.file.empty()) {
+    return keys;
+  }
+  VARVE_ASSIGN(const auto root, files.open_directory(earlier));
+  VARVE_ASSIGN(const auto entries, model::list_store_entries(*root, rules.entries));
+  for (const model::StoreEntry& entry : entries) {
+    if (io::split_path(entry.path).name != rules.outside_key.file ||
+        model::kind_of(rules.entries, entry.path) != model::EntryKind::metadata) {
+      continue;
+    }
+    const auto present = files.identity_of(io::join(later, entry.path));
+    if (present || present.error().system_errno != ENOENT) {
+      VARVE_TRY(present);
+      continue;
+    }
+    keys.push_back(entry.path);
+  }
+  return keys;
+}
+
+std::string warning_of_older_key(const Format& format, io::FileSystem& files,
+                                 const std::string& restored, std::span<const std::string> older) {
+  for (const std::string& copy : older) {
+    if (const auto keys = keys_only_in(format, files, copy, restored); keys && !keys->empty()) {
+      return base::format(
+          "{} has the key {}, which this backup lacks; unless the key is kept elsewhere, repair "
+          "the restored store with --backups to put it back",
+          copy, keys->front());
+    }
+  }
+  return {};
+}
 
 SparedParts::SparedParts(const Format& format, io::FileSystem& files, OpenOptions options,
                          std::string newest)
@@ -103,26 +142,14 @@ Result<bool> SparedParts::is_lost(const std::string& file, const std::string& co
 
 // A store that has lost its key verifies like one whose key is kept elsewhere.
 Result<void> SparedParts::find_lost_key(const std::string& copy, BackupFacts& facts) {
-  const model::FormatDescriptor& rules = format_.descriptor();
-  if (rules.outside_key.file.empty()) {
-    return {};
-  }
-  VARVE_ASSIGN(const auto root, files_.open_directory(copy));
-  VARVE_ASSIGN(const auto entries, model::list_store_entries(*root, rules.entries));
-  for (const model::StoreEntry& entry : entries) {
-    if (io::split_path(entry.path).name != rules.outside_key.file ||
-        model::kind_of(rules.entries, entry.path) != model::EntryKind::metadata ||
-        spared_keys_.contains(entry.path)) {
+  VARVE_ASSIGN(const auto keys, keys_only_in(format_, files_, copy, newest_));
+  for (const std::string& key : keys) {
+    if (spared_keys_.contains(key)) {
       continue;
     }
-    const auto present = files_.identity_of(io::join(newest_, entry.path));
-    if (present || present.error().system_errno != ENOENT) {
-      VARVE_TRY(present);
-      continue;
-    }
-    facts.lost_key = entry.path;
+    facts.lost_key = key;
     if (facts.verified) {  // otherwise the key itself may be what is damaged
-      spared_keys_.insert(entry.path);
+      spared_keys_.insert(key);
     }
   }
   return {};

@@ -6,13 +6,24 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "engine/backup/intent.hpp"
 #include "store/backup/prune_plan.hpp"
 #include "varve/store.hpp"
 
 namespace varve::store {
+
+// The key files that the store at `earlier` has and the one at `later` lacks, relative to each.
+Result<std::vector<std::string>> keys_only_in(const Format& format, io::FileSystem& files,
+                                              const std::string& earlier, const std::string& later);
+
+// For the restore of `restored`: names the first of the `older` copies that has a key which it
+// lacks. Empty if none has. One that cannot be read is passed over.
+std::string warning_of_older_key(const Format& format, io::FileSystem& files,
+                                 const std::string& restored, std::span<const std::string> older);
 
 class SparedParts {
  public:

@@ -3,8 +3,10 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <iterator>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "engine/backup/backup_name.hpp"
 #include "engine/files/inner_swap.hpp"
@@ -16,6 +18,7 @@
 #include "model/lost_header_file.hpp"
 #include "store/backup/backup_series.hpp"
 #include "store/backup/compare_copies.hpp"
+#include "store/backup/spared_parts.hpp"
 #include "store/repair/joined_jobs.hpp"
 #include "store/repair/repair_backups.hpp"
 
@@ -221,6 +224,16 @@ void warn_of_used_backup(const RepairSubject& store, const StoreBackup& backup, 
   const bool restores = plan.report.method == RepairMethod::restore;
   if (restores && !warn_of_loss_before(store, backup, plan)) {
     warn_of_new_series(store, backup, plan);
+  }
+  if (restores) {
+    std::vector<std::string> others;
+    std::ranges::transform(store.backups, std::back_inserter(others), &StoreBackup::path);
+    if (std::string warning =
+            warning_of_older_key(store.format, store.files.inner(), backup.path, others);
+        !warning.empty()) {
+      plan.passed_over.push_back(
+          model::consequence_of("follow_up", Bound::exact, 1, std::move(warning)));
+    }
   }
   if (restores && backup.changes.cause == Cause::accepted && store.request.restore.empty()) {
     plan.passed_over.push_back(

@@ -316,7 +316,16 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
   // The operator may name one that has not verified, and gets it as it is.
   const bool needs_salvage = is_damaged() || (!backup.verified && store.request.restore.empty());
   if (needs_salvage && store.is_gone()) {
-    VARVE_ASSIGN(salvaged, salvage_backup(store, backup));
+    auto found = salvage_backup(store, backup);
+    if (found || found.error().reason != k_tenants_reason) {
+      VARVE_ASSIGN(salvaged, std::move(found));
+    } else if (!backup.verified) {  // each of its tenants would need its own plan
+      plan.passed_over.push_back(
+          model::consequence_of("follow_up", Bound::exact, 1,
+                                "to get the newer records of an unverified backup instead, run `" +
+                                    restore_command(store.name, store.request, backup.path) +
+                                    "`, and then repair the result with --backups"));
+    }
   }
   if (salvaged) {
     dry_run.salvage = &salvaged->trial;

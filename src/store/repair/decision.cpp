@@ -21,6 +21,9 @@ Refusal refusal_for(const Situation& now) {
   if (now.relation == BackupRelation::diverged) {
     return Refusal::diverged;
   }
+  if (now.may_have_lost_key && now.method == RepairMethod::none) {
+    return Refusal::absent_key;
+  }
   if (now.verdict == Verdict::clean || now.method != RepairMethod::none) {
     return Refusal::none;
   }

@@ -30,13 +30,15 @@ struct Situation {
 
   bool has_lost_consumers = false;
   bool has_lost_places = false;
-  bool has_newer_data = false;  // that the repair could drop; see Finding::is_newer
+  bool has_newer_data = false;     // that the repair could drop; see Finding::is_newer
+  bool may_have_lost_key = false;  // it lacks its key, and no backups show that it always has
 };
 
 enum class Refusal : std::uint8_t {
   none,
   newer_data,
   unknown_verdict,
+  absent_key,
   foreign_backups,
   replaced,  // only the operator knows which of the two is wanted, as also in the next case
   diverged,

@@ -14,6 +14,7 @@
 #include "engine/backup/intent.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/other_reading.hpp"
+#include "io/join.hpp"
 #include "model/descriptor.hpp"
 #include "model/effect.hpp"
 #include "model/newer_data.hpp"
@@ -89,6 +90,12 @@ class Gatherer {
       VARVE_TRY(list_backups(unreadable));
       VARVE_TRY(find_candidate());
       VARVE_TRY(look_for_newer_data());
+      VARVE_ASSIGN(const bool may_drop, may_drop_saved_newer_data());
+      if (may_drop) {
+        now_.has_newer_data = true;
+        out_.newer_backup = store_.newest_good_backup()->path;
+        return {};
+      }
     }
     if (now_.has_newer_data) {
       plan_ = RepairPlan();
@@ -199,6 +206,32 @@ class Gatherer {
                    find_newer_data(store_.format, store_.files, store_.path, store_.open));
     }
     return {};
+  }
+
+  // Damage may have hit the store's only such unit. This build can neither fill it nor count it as
+  // lost, so only the restore of the backup that has it is safe.
+  Result<bool> may_drop_saved_newer_data() const {
+    const StoreBackup* const newest = store_.newest_good_backup();
+    const RepairReport& report = plan_.report;
+    const bool restores = report.method == RepairMethod::restore;
+    if (newest == nullptr || newest->is_given_up || now_.has_newer_data || store_.is_gone() ||
+        now_.relation != BackupRelation::in_step ||
+        (restores && report.backups_used.front() == newest->path)) {
+      return false;
+    }
+    VARVE_ASSIGN(const bool is_saved,
+                 backup_has_newer_data(store_.format, store_.files, newest->path, store_.open,
+                                       restores || report.harm() >= Harm::lost));
+    if (!is_saved) {
+      return false;
+    }
+    if (now_.verdict == Verdict::clean) {
+      return is_shorter_than_backup(store_);
+    }
+    // It may lie in a file that the repair only copies.
+    VARVE_ASSIGN(const bool is_in_store,
+                 find_newer_data(store_.format, store_.files, store_.path, store_.open));
+    return !is_in_store;
   }
 
   // A store that has backups of its own does without those of each doubtful path that gave it no
@@ -336,10 +369,27 @@ class Gatherer {
     VARVE_TRY(compare_with_backups(ways, found.warns_of("no_active_segment")));
     if (plan_.report.method == RepairMethod::none) {
       plan_.warnings = std::move(found.warnings);
+      if (found.absent_key) {
+        weigh_absent_key(*found.absent_key);
+      }
     } else {
       now_.verdict = Verdict::damaged;
     }
     return {};
+  }
+
+  // Only backups can distinguish a key that is kept elsewhere from a lost one.
+  void weigh_absent_key(const Finding& absence) {
+    now_.may_have_lost_key =
+        store_.newest_good_backup() == nullptr ||
+        std::ranges::any_of(store_.backups, [&](const StoreBackup& backup) {
+          return store_.files.identity_of(io::join(backup.path, absence.file)).has_value();
+        });
+    plan_.warnings.push_back(absence);
+    plan_.warnings.back().message = base::format(
+        "neither {} nor a backup has this key, so only the checksums were verified; --{} names a "
+        "key that is kept elsewhere",
+        store_.name, store_.format.descriptor().outside_key.option);
   }
 
   // Somebody has then copied that backup back, and the newer records may not be wanted.

@@ -24,6 +24,7 @@ struct Evidence {
   // For the message of a refusal.
   std::optional<Error> obstacle;  // why no salvage works
   std::string other_backup;       // that the operator may want to restore; may be empty
+  std::string newer_backup;       // with data of a later release that the store does not show
 };
 
 // Sets the backups of `store`, and changes no file. A failed system call is an error, unless it

@@ -271,7 +271,17 @@ Result<void> check_result(const RepairSubject& store, RepairReport& report) {
     found.error().message.insert(0, "the store was repaired, but could not be checked: ");
   }
   VARVE_TRY(found);
-  if (found->has_newer_data) {
+  if (found->absent_key) {
+    report.consequences.push_back(
+        model::consequence_of("follow_up", Bound::exact, 1,
+                              "the store has no " + found->absent_key->file +
+                                  ", so its writer needs that key from elsewhere"));
+  }
+  // A quick check reads no record. A failed read of the backup only costs this note.
+  if (found->has_newer_data ||
+      (report.method == RepairMethod::restore &&
+       backup_has_newer_data(store.format, store.files.inner(), report.backups_used.front(),
+                             store.open, false) == true)) {
     report.consequences.push_back(model::consequence_of(
         "follow_up", Bound::exact, 1,
         "the store has data of a later release; " + std::string(model::k_newer_data_advice)));

@@ -29,9 +29,6 @@ namespace varve::store {
 
 namespace {
 
-// Of the error with which a format refuses to salvage a directory of several stores.
-constexpr std::string_view k_tenants_reason = "tenants";
-
 Result<const Format*> format_of_backup(std::span<const Format* const> formats, ErrorWatch& files,
                                        const std::string& store, const std::string& named) {
   VARVE_ASSIGN(const LatestBackup backup, named_backup(formats, files, store, named));
@@ -224,6 +221,7 @@ Result<RepairReport> repair_next_tenant(std::span<const Format* const> formats,
     report.consequences.push_back(model::consequence_of(
         "follow_up", model::Bound::exact, undecided.size(),
         "this build cannot decide on " + model::count_of(undecided.size(), "other tenant") +
+            ", such as " + undecided.front().path +
             "; `varve verify` names the version, key or limit that is needed"));
   }
   return report;

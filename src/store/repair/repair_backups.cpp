@@ -26,6 +26,7 @@
 #include "io/join.hpp"
 #include "model/effect.hpp"
 #include "store/backup/backup_directory.hpp"
+#include "store/backup/backup_verdict.hpp"
 
 namespace varve::store {
 
@@ -232,6 +233,20 @@ std::unexpected<Error> refuse_unreadable_backup(Error error) {
     error.message += "; repair as root or as the user who made the backups";
   }
   return std::unexpected(std::move(error));
+}
+
+Result<bool> backup_has_newer_data(const Format& format, io::FileSystem& files,
+                                   const std::string& copy, const OpenOptions& options,
+                                   bool may_read) {
+  const std::string place = io::split_path(copy).parent;
+  const auto note = files.identity_of(io::join(place, k_newer_name));
+  if (note || note.error().system_errno != ENOENT) {
+    VARVE_TRY(note);
+    return true;
+  }
+  const auto name = model::parse_backup_name(io::split_path(place).name);
+  return (name && name->verified) || !may_read ? false
+                                               : find_newer_data(format, files, copy, options);
 }
 
 bool has_name_of_store(io::FileSystem& files, const std::string& store, const StoreBackup& backup) {

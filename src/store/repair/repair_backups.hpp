@@ -44,6 +44,13 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
 // The note on a backup that is passed over for its damage.
 Consequence damaged_backup(const StoreBackup& backup);
 
+// Whether the copied store at `copy` has data of a later release. A verified backup of a series has
+// a note of that. Any other copy has to be read in full, and is taken to have none without
+// `may_read`.
+Result<bool> backup_has_newer_data(const Format& format, io::FileSystem& files,
+                                   const std::string& copy, const OpenOptions& options,
+                                   bool may_read);
+
 // Whether the backup is of a store with the same name as this one.
 bool has_name_of_store(io::FileSystem& files, const std::string& store, const StoreBackup& backup);
 

@@ -7,6 +7,7 @@
 
 #include "engine/files/inner_swap.hpp"
 #include "engine/fill/fill.hpp"
+#include "engine/outside_key.hpp"
 #include "engine/salvage_context.hpp"
 #include "io/access.hpp"
 #include "model/cursor.hpp"
@@ -57,6 +58,9 @@ SalvageRequest RepairSubject::salvage_request(std::span<const StoreBackup> copie
     } else if (copy.is_given_up) {
       context.given_up_copies.insert(copy.path);
     }
+  }
+  if (!format.descriptor().outside_key.file.empty()) {
+    out.options.emplace(model::k_key_is_optional_option, "1");
   }
   if (request.skip_unreadable) {
     out.options.emplace(model::k_skip_unreadable_option, "1");

@@ -6,6 +6,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "engine/replace/salvage_in_place.hpp"
@@ -16,6 +17,9 @@
 #include "varve/repair.hpp"
 
 namespace varve::store {
+
+// Of the error with which a format refuses to salvage a directory of several stores.
+inline constexpr std::string_view k_tenants_reason = "tenants";
 
 struct RepairSubject {
   std::span<const Format* const> formats;

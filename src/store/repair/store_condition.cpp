@@ -9,6 +9,8 @@
 #include "engine/fill/fill.hpp"
 #include "engine/fill/fill_copies.hpp"
 #include "engine/function_sink.hpp"
+#include "engine/outside_key.hpp"
+#include "engine/verdict_sink.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
 
@@ -24,6 +26,11 @@ Result<StoreCondition> examine_store(const Format& format, io::FileSystem& files
   StoreCondition out;
   std::set<std::pair<std::string, std::string>> warned;
   model::FindingTap findings(nullptr, [&](const Finding& finding) {
+    if (model::shows_absent_outside_key(finding)) {
+      out.absent_key = finding;
+      return;
+    }
+    out.verdict = model::verdict_after(out.verdict, finding);
     if (finding.is_newer) {
       out.has_newer_data = true;
     } else if (finding.severity == Severity::error && !out.first_error) {
@@ -38,7 +45,9 @@ Result<StoreCondition> examine_store(const Format& format, io::FileSystem& files
   verify.threads = options.threads;
   VARVE_ASSIGN(const auto view, format.open(files, path, options));
   VARVE_ASSIGN(const VerifyReport verified, view->verify(verify, findings));
-  out.verdict = verified.verdict;
+  if (!out.absent_key || verified.verdict != Verdict::unknown) {
+    out.verdict = verified.verdict;
+  }
   return out;
 }
 

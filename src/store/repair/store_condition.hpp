@@ -13,9 +13,10 @@ namespace varve::store {
 
 // What a `verify` has found.
 struct StoreCondition {
-  Verdict verdict = Verdict::clean;
-  std::optional<Finding> first_error = {};  // that is not about newer data
+  Verdict verdict = Verdict::clean;         // apart from `absent_key`
+  std::optional<Finding> first_error = {};  // that is about neither that key nor newer data
   std::vector<Finding> warnings = {};       // one for each code and file
+  std::optional<Finding> absent_key = {};   // which may be kept elsewhere
   bool has_newer_data = false;              // see Finding::is_newer
 
   bool warns_of(const std::string& code) const;

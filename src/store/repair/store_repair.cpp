@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "base/format.hpp"
 #include "model/newer_data.hpp"
 #include "store/repair/backup_warnings.hpp"
 #include "store/repair/evidence.hpp"
@@ -16,6 +17,33 @@
 namespace varve::store {
 
 namespace {
+
+// `saved_in` is set if only that backup shows the data.
+std::unexpected<Error> refuse_for_newer_data(const RepairSubject& store,
+                                             const std::string& saved_in) {
+  auto refusal = model::refuse_newer_data(store.name);
+  if (!saved_in.empty()) {
+    refusal.error().message = base::format(
+        "nothing was changed, because the store may have lost data of a later release, which {} "
+        "has and this build cannot fill; {}",
+        saved_in, model::k_newer_data_advice);
+  }
+  const StoreBackup* const newest = store.newest_good_backup();
+  refusal.error().message +=
+      "; to go back to a backup instead, and give up all that is newer, run `" +
+      restore_command(store.name, store.request, newest != nullptr ? newest->path : "BACKUP") + '`';
+  return refusal;
+}
+
+std::unexpected<Error> refuse_for_absent_key(const RepairSubject& store) {
+  const model::OutsideKey& key = store.format.descriptor().outside_key;
+  return fail(ErrorCode::unsupported, "repair",
+              base::format("nothing was changed: the checksums match, but the store has no {}; "
+                           "pass --{} if that key is kept elsewhere, and otherwise {}",
+                           key.file, key.option,
+                           store.backups.empty() ? "--backups DIR" : "copy it from a backup"),
+              store.name);
+}
 
 std::unexpected<Error> refuse(const RepairSubject& store, const Evidence& found, Refusal refusal) {
   const auto damaged = [&store](const std::string& message) {
@@ -36,7 +64,9 @@ std::unexpected<Error> refuse(const RepairSubject& store, const Evidence& found,
   }
   switch (refusal) {
     case Refusal::newer_data:
-      return model::refuse_newer_data(store.name);
+      return refuse_for_newer_data(store, found.newer_backup);
+    case Refusal::absent_key:
+      return refuse_for_absent_key(store);
     case Refusal::unknown_verdict:
       return fail(ErrorCode::unsupported, "repair",
                   "the store is not repaired, because this build cannot determine whether it is "

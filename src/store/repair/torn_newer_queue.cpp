@@ -11,9 +11,6 @@
 
 namespace varve::store {
 
-namespace {
-
-// The end was then cut off, and not torn by a crash.
 Result<bool> is_shorter_than_backup(const RepairSubject& store) {
   const StoreBackup* const newest = store.newest_good_backup();
   if (newest == nullptr) {
@@ -25,8 +22,6 @@ Result<bool> is_shorter_than_backup(const RepairSubject& store) {
                                                     store.path, store.open, {})));
   return found >= model::Succession::unexplained;
 }
-
-}  // namespace
 
 Result<bool> plan_torn_newer_queue(const RepairSubject& store, RepairPlan& plan) {
   if (!store.traits().holds_jobs) {
@@ -44,7 +39,7 @@ Result<bool> plan_torn_newer_queue(const RepairSubject& store, RepairPlan& plan)
     return false;
   }
   VARVE_ASSIGN(const bool is_cut, is_shorter_than_backup(store));
-  if (is_cut) {
+  if (is_cut) {  // and not torn by a crash
     return false;
   }
   plan.trial = *std::move(trial);

@@ -23,7 +23,7 @@ namespace {
 // The reasons of errors that bring their own remedy.
 constexpr std::string_view k_with_own_remedy =
     "key-missing key-mismatch decrypt-failed corrupt-transaction engine-refuses replace "
-    "catalogue-missing catalogue-mismatch catalogue-invalid repair";
+    "catalogue-missing catalogue-mismatch catalogue-invalid newer-data repair";
 // The library checks the values of these options, and its messages know no command line.
 constexpr std::string_view k_checked_by_library =
     "did collection partition id table lexicon passphrase-file";
@@ -118,7 +118,8 @@ std::string next_step(const Session& session, const Error& error, const std::str
   }
   if (broken && lists_word("state export sql", verb.name) && !session.has("partial") &&
       !session.has("strict") && !session.has("partition-by") && !session.has("resume") &&
-      !session.has("url") && !session.has("follow") && error.reason != model::k_hole_reason) {
+      !session.has("url") && !session.has("follow") && error.reason != model::k_hole_reason &&
+      error.reason != reasons::k_key_missing) {
     return "--partial folds what is intact; " + advice_for(session, store);
   }
   if (lists_word(k_with_own_remedy, error.reason) ||

@@ -17,6 +17,7 @@
 #include "io/access.hpp"
 #include "io/join.hpp"
 #include "model/missing_product.hpp"
+#include "model/newer_data.hpp"
 #include "model/repair_advice.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/backup_series.hpp"
@@ -116,10 +117,10 @@ Result<void> require_intact_backup(Session& session, const std::string& place) {
   store::BackupVerdict findings(*target.format);
   VARVE_ASSIGN(const VerifyReport report, view->verify(request, findings));
   if (!findings.is_good(report.verdict)) {
-    return fail(ErrorCode::damaged, "backup-unverified",
-                report.verdict <= Verdict::torn
-                    ? "it lacks records"
-                    : base::format("it is {}", to_text(report.verdict)));
+    return fail(
+        ErrorCode::damaged, findings.has_newer_data() ? reasons::k_newer_data : "backup-unverified",
+        report.verdict <= Verdict::torn ? "it lacks records"
+                                        : base::format("it is {}", to_text(report.verdict)));
   }
   if (findings.was_written_to()) {
     return fail(ErrorCode::damaged, "backup-unverified",
@@ -138,11 +139,14 @@ BackupProblem unexplained_loss(const store::SeriesEntry& backup, const std::stri
 }
 
 // For the store of which `place` is a backup. An old or unreadable catalogue does not name it.
-std::string repair_command_for(io::FileSystem& files, const std::string& place) {
+std::string origin_for_advice(io::FileSystem& files, const std::string& place) {
   const auto catalogue = model::read_catalogue(files, place);
-  return model::repair_command(catalogue && !catalogue->origin.empty() ? catalogue->origin
-                                                                       : "STORE") +
-         " --backups " + shell_word(io::split_path(place).parent);
+  return catalogue && !catalogue->origin.empty() ? catalogue->origin : "STORE";
+}
+
+std::string repair_command_for(io::FileSystem& files, const std::string& place) {
+  return model::repair_command(origin_for_advice(files, place)) + " --backups " +
+         shell_word(io::split_path(place).parent);
 }
 
 // What pruning keeps an older backup for, although the newest verifies.
@@ -176,7 +180,16 @@ std::vector<BackupProblem> problems_of(Session& session, const std::string& plac
                                        const MonitoredSeries& series, std::optional<double> age_s,
                                        double max_age_s) {
   std::vector<BackupProblem> problems;
-  if (const Result<void> intact = require_intact_backup(session, place); !intact || !age_s) {
+  const Result<void> intact = require_intact_backup(session, place);
+  if (!intact && model::is_newer_data(intact.error())) {
+    problems.push_back(
+        {"unverified",
+         base::format(
+             "it does not verify ({}); take a new one, and verify the store if that fails too; {}",
+             intact.error().text(),
+             store::advice_on_damaged_newer_store(
+                 origin_for_advice(session.context().files, place)))});
+  } else if (!intact || !age_s) {
     problems.push_back(
         {"unverified",
          base::format(

@@ -176,6 +176,9 @@ class NewerData(RepairTest):
         self.begin(kind)
         mark = self.add_newer()
         self.varve("backup", self.store, *KEEP)
+        if kind == "jss":  # so that the archive does not shrink
+            write_at(self.file, self.end(),
+                     jss_block(self.records + 1, 1) + jss_block(self.records + 2, 1))
         offset = contents(self.file)[self.file].rindex(mark)
         write_at(self.file, offset + len(mark) - 7, b"#######")
         return mark

@@ -23,6 +23,8 @@ from checks.runner import BUILDING_NICENESS, Runner, log_of
 
 # In processor minutes on a slow machine, which has two cores and must be done within 90 minutes.
 BUDGET_MINUTES = 134
+# A machine can be slower than the estimates assume, so no chosen part begins after this time.
+LAST_START_MINUTES = 65
 
 
 def share_left_to_tidy() -> float:
@@ -50,6 +52,16 @@ def choose(fixed: list[Part], commit: str) -> list[Part]:
         if minutes_of([*fixed, *chosen, part]) <= BUDGET_MINUTES:
             chosen.append(part)
     return chosen
+
+
+def run_until(runner: Runner, parts: list[Part], deadline: float) -> list[Part]:
+    """Returns the parts that began before `deadline`, which is a time of the monotonic clock."""
+    for count, part in enumerate(parts):
+        if time.monotonic() >= deadline:
+            print_names("Left out for lack of time", parts[count:])
+            return parts[:count]
+        runner.run(part)
+    return parts
 
 
 def run_in_lanes(runner: Runner, steps: list[Part]) -> None:
@@ -90,15 +102,15 @@ def main() -> int:
     options = parser.parse_intermixed_args()
     began = time.monotonic()
     fixed = fixed_steps(share_left_to_tidy())
+    chosen: list[Part] = []
     if options.names:
         steps = named(fixed + catalogue.sanitizers(), options.names)
         print_names("Named", steps)
     else:
-        chosen = choose(fixed, head())
-        steps = fixed + chosen
+        steps, chosen = fixed, choose(fixed, head())
         print_names("Always", fixed)
         print_names("Chosen", chosen)
-    print(f"Estimate: {minutes_of(steps):.0f} processor minutes", flush=True)
+    print(f"Estimate: {minutes_of(steps + chosen):.0f} processor minutes", flush=True)
     if options.plan:
         return 0
 
@@ -106,6 +118,7 @@ def main() -> int:
         subprocess.run([ROOT / "scripts/packages", group], check=True)
     runner = Runner()
     run_in_lanes(runner, steps)
+    steps += run_until(runner, chosen, began + 60 * LAST_START_MINUTES)
 
     runner.report()
     print(f"All steps took {time.monotonic() - began:.0f} seconds.")

@@ -56,6 +56,25 @@ class Deploy(Served):
         self.assertIsNotNone(daily("new")["last_at"])
         self.assertIn("of 10", self.job("show", self.job("add", "--worker", "w").strip()))
 
+    def test_a_schedule_is_stored_as_tay_would_store_it(self) -> None:
+        def declare(name: str, **more: Any) -> Any:
+            client.ask("schedule", task="w", every={"days": 1}, declaration_id=name, delay=60,
+                       **more)
+            return {one["schedule_id"]: one
+                    for one in self.lines("state", self.store, "--schedules")}[name]
+
+        client = Peer(self)
+        bare = declare("bare")
+        self.assertEqual((bare["definition"]["options"], bare["membership_complete"]), ({}, True))
+        options = {"timeout": 1.5, "retries": 2, "backoff": "exponential"}
+        self.assertEqual(declare("sent", options=options)["definition"]["options"], options)
+        # Release 0.9 stored every default. Neither form is an edit of the other.
+        defaults = {"queue": "default", "retries": 0, "timeout_ms": 30_000}
+        old = declare("old", options=defaults)
+        self.assertEqual((declare("old"), declare("bare", options=defaults)), (old, bare))
+        client = self.restart("--schedule-timeout", "10m")
+        self.assertEqual(declare("slow")["definition"]["options"]["timeout_ms"], 600_000)
+
     def test_create_makes_a_store_once_and_serves_it_as_a_worker_would(self) -> None:
         self.stop()
         self.store += "-new"

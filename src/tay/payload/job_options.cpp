@@ -324,7 +324,7 @@ ScheduleInfo stored_schedule_info(const std::string& id, const Schedule& stored)
   } else {
     out.definition.every_ms = in.integer("expression");
   }
-  // Varve always stores `retries`, so a schedule without it is the original engine's.
+  // Only a schedule with the original engine's defaults is stored without `retries`.
   if (const auto read = read_schedule_rules(in, k_tay_attempts, out.definition); !read) {
     out.problem = read.error().message;
   }

@@ -443,12 +443,18 @@ Result<Json> JobProtocol::schedule(Request& request) {
     id = base::to_hex(derived_job_id("definition", base::as_text(map)));
   }
   ScheduleStart start;
+  Bytes options;
+  if (is_given(in, "options")) {
+    const ByteSpan sent = in.value("options");
+    options.assign(sent.begin(), sent.end());
+  } else {
+    ValueWriter(options).map(0);
+  }
   if (has_tay_defaults(request.peer)) {
     VARVE_ASSIGN(definition, read_schedule_request(in, 0, k_tay_attempts));
     start.at_once = true;
   }
-  if (MapFields given(is_given(in, "options") ? in.value("options") : ByteSpan());
-      !is_given(given, "timeout") && !is_given(given, "timeout_ms")) {
+  if (MapFields given(options); !is_given(given, "timeout") && !is_given(given, "timeout_ms")) {
     definition.job.timeout_ms = options_.schedule_timeout_ms;
   }
   if (is_given(in, "delay")) {
@@ -456,7 +462,9 @@ Result<Json> JobProtocol::schedule(Request& request) {
   }
   const auto before = scheduler_.find(id);
   VARVE_ASSIGN(const JobRequest job, read_job_request(in, k_varve_attempts));
-  VARVE_ASSIGN(const ScheduleInfo made, scheduler_.put(id, definition, start, job.terms));
+  VARVE_ASSIGN(const ScheduleInfo made,
+               scheduler_.put(id, definition, start, job.terms,
+                              has_tay_defaults(request.peer) ? ByteSpan(options) : ByteSpan()));
   if (before && before->cancelled) {
     notes_.push_back("the cancelled schedule '" + id + "' was declared again, and runs again");
   }

@@ -43,6 +43,32 @@ bool has_same_rule(const ScheduleDefinition& a, const ScheduleDefinition& b) {
   return std::tie(a.every_ms, a.cron, a.timezone) == std::tie(b.every_ms, b.cron, b.timezone);
 }
 
+// The original engine stores a schedule's options as they were sent, and takes any difference at
+// the next declaration for an edit. Returns the definition `map` with those options, unless it
+// would then mean something else, as when this server has supplied a timeout.
+Result<Bytes> with_sent_options(const Bytes& map, ByteSpan sent_options) {
+  Json options = Json::object();
+  MapFields sent(sent_options);
+  for (const std::string_view key :
+       {"availability_key", "backoff", "delay", "delay_ms", "durability", "id", "queue", "retries",
+        "run_at", "submission_id", "timeout", "timeout_ms"}) {
+    if (key == "availability_key" ? sent.has(key) : is_given(sent, key)) {
+      options.set(std::string(key), Json::raw(value_json(sent.value(key))));
+    }
+  }
+  Json definition = Json::object().set("options", std::move(options));
+  MapFields in(map);
+  for (const char* const key :
+       {"args", "catch_up", "expression", "kind", "overlap", "task", "timezone"}) {
+    definition.set(key, Json::raw(value_json(in.value(key))));
+  }
+  Schedule stored;
+  VARVE_TRY(encode_json(definition.text(), false, stored.definition));
+  VARVE_ASSIGN(const Bytes meant,
+               encode_schedule_definition(stored_schedule_info({}, stored).definition));
+  return meant == map ? stored.definition : map;
+}
+
 }  // namespace
 
 Scheduler::Scheduler(JobEngine& engine) : engine_(engine) {
@@ -203,7 +229,8 @@ Result<void> Scheduler::follow_start(const std::string& id, const Entry& entry,
 }
 
 Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinition& definition,
-                                    const ScheduleStart& start, const JobTerms& terms) {
+                                    const ScheduleStart& start, const JobTerms& terms,
+                                    ByteSpan sent_options) {
   VARVE_TRY(engine_.require_store_v2("schedules"));
   if (definition.job_delay_ms > k_time_max) {
     return fail(ErrorCode::invalid_argument, "invalid_schedule",
@@ -256,9 +283,21 @@ Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinit
   if (!first) {
     return never_due();
   }
+  VARVE_ASSIGN(const Bytes stored_map,
+               sent_options.empty() ? Result<Bytes>(map) : with_sent_options(map, sent_options));
+  // Only this type of record says that the members are complete, without which the original engine
+  // refuses to change `overlap` from `allow`.
   Json fields = Json::object();
-  fields.set("definition", Json::raw(value_json(map))).set("next_at", *first);
-  VARVE_TRY(record(Schema2Type::schedule_registered, id, now, std::move(fields)));
+  fields.set("active_job_id", Json())
+      .set("active_job_ids", Json::array())
+      .set("cancelled_at", Json())
+      .set("definition", Json::raw(value_json(stored_map)))
+      .set("last_at", Json())
+      .set("membership_complete", true)
+      .set("next_at", *first)
+      .set("registered_at", now)
+      .set("revision", old != entries_.end() ? stored(id).revision + 1 : 1);
+  VARVE_TRY(record(Schema2Type::schedule_membership, id, now, std::move(fields)));
   entries_.insert_or_assign(id, std::move(entry));
   note_start(id, definition.start_at_ms.value_or(k_nil));
   has_problems_to_report_ = true;

@@ -31,9 +31,11 @@ class Scheduler {
   // `engine` outlives the scheduler, and nothing else changes its schedules.
   explicit Scheduler(JobEngine& engine);
 
-  // See JobStore::schedule(), cancel_schedule() and schedules().
+  // See JobStore::schedule(), cancel_schedule() and schedules(). `sent_options` is the checked map
+  // of options of a client of the original engine; empty for any other caller.
   Result<ScheduleInfo> put(const std::string& id, const ScheduleDefinition& definition,
-                           const ScheduleStart& start = {}, const JobTerms& terms = {});
+                           const ScheduleStart& start = {}, const JobTerms& terms = {},
+                           ByteSpan sent_options = {});
   Result<ScheduleInfo> find(const std::string& id) const;
   Result<ScheduleInfo> cancel(const std::string& id);
   std::vector<ScheduleInfo> list() const;

@@ -122,7 +122,6 @@ bool EpochState::apply_to_schedule(const Schema2Record& record, std::uint64_t se
     case Schema2Type::schedule_registered:
       next.revision = sequence;
       next.registered_at = record.at;
-      next.membership_complete = true;
       break;
     case Schema2Type::schedule_advanced:
     case Schema2Type::schedule_delivered:

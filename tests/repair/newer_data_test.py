@@ -134,6 +134,15 @@ class NewerData(RepairTest):
                 self.assertEqual(self.file.read_bytes(), whole)
                 self.assertTrue(self.newer_findings(3))
 
+    def test_a_queue_names_its_remedy(self):
+        self.begin("tay2")
+        self.add_newer()
+        for words in (("job", "add", self.store, "--worker", "w"), ("compact", self.store),
+                      ("job", "serve", self.store, "--socket", "jobs.sock")):
+            self.assertEqual(self.varve(*words, expect=3).stderr.count("a newer Varve"), 1)
+        self.add_newer(is_torn=True)
+        self.assertIn("varve repair", self.varve("verify", self.store, expect=1).stdout)
+
     def test_a_queue_that_was_cut_does_not_pass_for_a_torn_one(self):
         self.begin("tay2")
         self.add_newer()

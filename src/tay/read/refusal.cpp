@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "model/newer_data.hpp"
 #include "tay/payload/newer_content.hpp"
 
 namespace varve::tay {
@@ -150,6 +151,9 @@ Error to_error(const Refusal& refusal) {
   error.actual = refusal.actual;
   error.system_errno = refusal.system_errno;
   error.message = refusal.message;
+  if (refusal.is_newer) {
+    error.message += "; " + std::string(model::k_newer_data_advice);
+  }
   return error;
 }
 

@@ -11,6 +11,7 @@
 #include "engine/fill/fill.hpp"
 #include "io/join.hpp"
 #include "model/beyond_salvage.hpp"
+#include "model/descriptor.hpp"
 #include "model/newer_data.hpp"
 #include "model/repair_advice.hpp"
 #include "remote/common/address.hpp"
@@ -217,7 +218,17 @@ std::string repair_section(const Session& session, const VerifyReport& report,
 // The repair, and the commands that only read, for those who want to see for themselves.
 std::string next_steps(const Session& session, const Format& format, const VerifyReport& report,
                        const FindingList& findings) {
-  if (std::ranges::any_of(findings.findings(), &Finding::is_newer)) {
+  const bool has_newer_data = std::ranges::any_of(findings.findings(), &Finding::is_newer);
+  // A queue's repair removes an unfinished write without reading the rest.
+  if (has_newer_data && report.verdict == Verdict::torn &&
+      format.descriptor().job_queue != nullptr) {
+    return repair_section(session, report, findings) +
+           advice_lines(session,
+                        base::format("The repair keeps the part that a later release has written. "
+                                     "To read that part or run the queue, {}.",
+                                     model::k_newer_data_advice));
+  }
+  if (has_newer_data) {
     return session.style().bold("next") + '\n' +
            advice_lines(session,
                         base::format("A later release has written a part of this store, which is "

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/format.hpp"
+#include "model/job_diagnostic.hpp"
 #include "tay/admin/write_steps.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
@@ -99,6 +100,10 @@ model::ListedJob listed_job(MapFields in) {
     MapFields error(in.map("last_error"));
     out.failure = {std::string(error.text("message")), std::string(error.text("traceback"))};
   }
+  // A line of JSON has the code itself.
+  if (out.failure.message.empty() && out.line.empty() && is_given(in, "diagnostic")) {
+    out.failure.message = model::diagnostic_text(in.integer("diagnostic"));
+  }
   out.failure.held = in.has("held");
   out.failure.notes = listed_notes(in);
   if (in.has("progress")) {
@@ -188,7 +193,9 @@ Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, con
     const Job& stored = found.jobs.jobs()[index];
     const std::optional<JobError> error = errors.find(stored.id, stored.inserted_at);
     if (!wanted.empty() && !model::error_mentions(value_json(values.definition.args), wanted) &&
-        !(error && model::error_mentions(error->message + '\n' + error->traceback, wanted))) {
+        !model::error_mentions(error ? error->message + '\n' + error->traceback
+                                     : std::string(model::diagnostic_text(stored.diagnostic)),
+                               wanted)) {
       return true;
     }
     const ByteSpan definition = values.definition.bytes;

@@ -10,6 +10,7 @@
 
 #include "base/cursor.hpp"
 #include "base/text_coding.hpp"
+#include "model/job_diagnostic.hpp"
 #include "model/job_queue_format.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
@@ -133,8 +134,14 @@ Json page_reply(const JobTable& table, const JobPage& page, std::size_t handled)
 namespace {
 
 bool has_wanted_error(const JobEngine& engine, const JobPage& page, JobEngine::Index index) {
-  return page.error.empty() ||
-         model::error_mentions(engine.last_error(index).value_or(JobError()).message, page.error);
+  if (page.error.empty()) {
+    return true;
+  }
+  const std::string message = engine.last_error(index).value_or(JobError()).message;
+  return model::error_mentions(message.empty()
+                                   ? model::diagnostic_text(engine.job(index).diagnostic)
+                                   : std::string_view(message),
+                               page.error);
 }
 
 // The job's line in `varve state`.

@@ -7,6 +7,7 @@
 #include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "cli/exit_codes.hpp"
+#include "model/job_diagnostic.hpp"
 #include "terminal/fitted_rows.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
@@ -103,8 +104,15 @@ class ListedJobSink final : public BatchSink {
       }
       job.line = rest.substr(0, rest.find('\n') + 1);
       rest.remove_prefix(job.line.size());
+      std::string reason = job.failure.message;
+      if (const Column& code = column("diagnostic_code"); reason.empty() && !code.is_null(row)) {
+        reason = model::diagnostic_text(code.value<std::uint8_t>(row));
+      }
+      if (!listing_.lines) {  // a line of JSON has the code itself
+        job.failure.message = reason;
+      }
       if (!before_.has_passed(job) && (job.failure.held || !listing_.filter.held) &&
-          model::error_mentions(job.failure.message, listing_.filter.error)) {
+          model::error_mentions(reason, listing_.filter.error)) {
         --left_;
         listing_.take(std::move(job));
       }

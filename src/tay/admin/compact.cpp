@@ -31,6 +31,14 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
     return needs_store_v2(path);
   }
   const Manifest& old = *candidate.facts.manifest;
+  // A checkpoint keeps a part of its state in its index and in older epochs, which go too.
+  VARVE_ASSIGN(const Snapshot before, take_snapshot(files, path, k_no_limit));
+  std::uint64_t index_bytes = 0;
+  if (before.v2) {
+    for (const auto& [file, identity] : before.v2->index_files) {
+      index_bytes += identity.size_bytes;
+    }
+  }
   const auto without_writing = [&]() -> Result<JobEngine> {
     return JobEngine(std::move(candidate.jobs),
                      LogWriter(std::move(candidate.owner), candidate.facts, nullptr, options), {});
@@ -65,7 +73,7 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
   report.detail.set("jobs", done.jobs)
       .set("expired_jobs", done.expired_jobs)
       .set("retention", retention_text(retention_of(next)))
-      .set("bytes_before", done.bytes_before);
+      .set("bytes_before", done.bytes_before + index_bytes);
   if (!request.dry_run) {
     report.detail.set("bytes_after", done.bytes_after);
   }

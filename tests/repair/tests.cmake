@@ -7,6 +7,12 @@ if(TARGET varve_tool AND Python_EXECUTABLE)
     set_tests_properties(repair.${name} PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
   endforeach()
 endif()
+if(TARGET varve_tool AND Python_EXECUTABLE)
+  add_test(NAME repair.checkpoint
+           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/checkpoint_test.py")
+  set_tests_properties(repair.checkpoint PROPERTIES ENVIRONMENT
+    "VARVE=$<TARGET_FILE:varve_tool>;VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
+endif()
 if(COMMAND varve_aged_test)
   varve_aged_test(repair.single_damage "${CMAKE_CURRENT_LIST_DIR}/single_damage_test.py")
 endif()

@@ -62,6 +62,12 @@ void AffectedJobs::add(JobFate fate, const Id& id, JobState state, std::string_v
   }
 }
 
+void AffectedJobs::add_vanishing(const Id& id, bool has_ended) {
+  Json item = Json::object();
+  item.set("job_id", base::to_hex(id)).set("state", Json()).set("worker", Json());
+  (has_ended ? vanishing_ended_ : vanishing_).push_back(std::move(item));
+}
+
 std::vector<Consequence> AffectedJobs::consequences(bool holds) && {
   const std::uint64_t known = holds ? again_.size() : 0;
   if (holds) {
@@ -108,15 +114,21 @@ void AffectedJobs::add_lost(std::vector<Consequence>& out) {
                   " that had been accepted or retried will vanish without finishing");
   add_listed_jobs(out, "ended_jobs_vanish", vanishing_ended_,
                   " that had ended will vanish, with any result");
+  const std::string or_schedule =
+      may_lose_schedules
+          ? "; a schedule or gate may be lost too, so check `varve job schedules STORE`"
+          : "";
   if (!lost_records) {
-    out.push_back(model::consequence_of("jobs_may_vanish", model::Bound::at_least, 0,
-                                        "an unknown number of accepted jobs may vanish unlisted"));
+    out.push_back(model::consequence_of(
+        "jobs_may_vanish", model::Bound::at_least, 0,
+        "an unknown number of accepted jobs may vanish unlisted" + or_schedule));
   } else if (*lost_records > lost_insertions) {
     const std::uint64_t most = *lost_records - lost_insertions;
     out.push_back(model::consequence_of(
         "jobs_may_vanish", model::Bound::at_most, most,
         base::format("up to {} may vanish unlisted, one for each {}lost record",
-                     model::count_of(most, "accepted job"), lost_insertions != 0 ? "other " : "")));
+                     model::count_of(most, "accepted job"), lost_insertions != 0 ? "other " : "") +
+            or_schedule));
   }
 }
 

@@ -26,6 +26,8 @@ class AffectedJobs {
  public:
   // `state` and `worker` are as in affected_job().
   void add(JobFate fate, const Id& id, JobState state, std::string_view worker);
+  // A job of which only an index knows.
+  void add_vanishing(const Id& id, bool has_ended);
   bool may_repeat_jobs() const { return !again_.empty() || !perhaps_again_.empty(); }
   // With `holds`, the jobs that could run again are held instead.
   std::vector<Consequence> consequences(bool holds) &&;
@@ -33,6 +35,7 @@ class AffectedJobs {
   std::optional<std::uint64_t> lost_records = 0;  // unset if their number is unknown
   std::uint64_t lost_insertions = 0;              // those among them that began a listed job
   std::uint64_t schedules = 0;                    // that may go back
+  bool may_lose_schedules = false;                // or gates, with those records
 
  private:
   void add_repeated(std::vector<Consequence>& out);

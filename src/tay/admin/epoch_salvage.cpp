@@ -12,6 +12,7 @@
 #include "engine/salvage_output.hpp"
 #include "engine/tree_copy.hpp"
 #include "tay/admin/newer_salvage.hpp"
+#include "tay/admin/older_epoch_jobs.hpp"
 #include "tay/admin/other_jobs.hpp"
 #include "tay/admin/repair_impact.hpp"
 #include "tay/admin/salvage_from_backup.hpp"
@@ -38,8 +39,9 @@ struct EpochSurvey {
   std::map<std::pair<std::string, std::uint64_t>, std::string> faults;  // by file and offset
   std::uint64_t fault_count = 0;  // without the units of a later release
   bool rebuild = false;
-  bool has_unknown = false;  // in the files' contents
-  BackupJobs recovered;      // they are in `found`
+  bool has_unknown = false;        // in the files' contents
+  std::optional<IndexLoss> index;  // of a checkpoint that is rebuilt
+  BackupJobs recovered;            // they are in `found`
   SalvagedTerms terms;
   BackupJobs recoverable;          // they would be, with the option `hold`
   std::optional<OtherJobs> other;  // set if `recovered` has those of k_jobs_from_option
@@ -109,15 +111,18 @@ Result<EpochSurvey> survey_epoch(io::FileSystem& files, const Snapshot& snapshot
                                  out.found, out.recovered));
     out.rebuild = true;
   } else if (out.rebuild) {
-    VARVE_ASSIGN(out.recoverable,
-                 find_jobs_in_backups(files, snapshot, out.found, request, options.budgets));
+    VARVE_ASSIGN(out.index, find_index_loss(snapshot, out.found));
+    VARVE_ASSIGN(out.recoverable, find_jobs_in_backups(files, snapshot, out.found, out.index,
+                                                       request, options.budgets));
+    VARVE_TRY(find_jobs_in_older_epochs(snapshot, out.found, out.index, options.budgets.event,
+                                        out.recoverable));
   }
   if (request.options.contains("hold") && !out.other) {
     std::swap(out.recovered, out.recoverable);
     add_backup_jobs(out.recovered, out.found);
     std::ranges::copy(out.recovered.replayed, std::back_inserter(out.applied));
   }
-  if (!out.recovered.jobs.empty()) {
+  if (!out.recovered.jobs.empty() && !out.recovered.from.empty()) {
     VARVE_TRY(out.terms.add_from_backup(files, *snapshot.root, out.recovered.from, out.found));
     out.terms.expect_additions();
   }
@@ -201,6 +206,9 @@ class EpochSalvage {
     }
     VARVE_ASSIGN(const Examination prefix, replay_kept_prefix());
     const JobTable& jobs = has_shorter_state() ? prefix.jobs : found_.jobs;
+    if (survey_.index) {
+      impact_.count_index(*survey_.index);
+    }
     impact_.count_backup(request_.options.contains("hold") ? survey_.recovered
                                                            : survey_.recoverable);
     return impact_.finish(jobs, survey_.rebuild, report_);
@@ -293,7 +301,9 @@ class EpochSalvage {
 
   Result<void> copy() {
     for (const auto& [path, identity] : snapshot_.v2->index_files) {
-      VARVE_TRY(copy_file(path, identity, 0));
+      // A fill is refused if it reduces the intact records, and a rebuilt epoch counts these too.
+      const auto older = std::ranges::find(found_.older, path, &Segment::name);
+      VARVE_TRY(copy_file(path, identity, older != found_.older.end() ? older->records : 0));
     }
     for (std::size_t i = 0; i < found_.segments.size(); ++i) {
       const Segment& segment = found_.segments[i];
@@ -449,11 +459,15 @@ class EpochSalvage {
     VARVE_ASSIGN(const Snapshot written, take_snapshot(files, output_->store_path(), k_no_limit));
     VARVE_ASSIGN(const Examination again,
                  examine(written, {.threads = options_.threads, .budgets = options_.budgets}));
+    std::uint64_t records = again.totals.records;
+    for (const Segment& older : again.older) {
+      records += older.records;
+    }
     const bool same = survey_.rebuild
                           ? again.jobs.states() == found_.jobs.states() &&
                                 again.jobs.gates() == found_.jobs.gates() &&
                                 again.epoch.schedules().size() == found_.epoch.schedules().size()
-                          : again.totals.records == report_.kept.records;
+                          : records == report_.kept.records;
     if (again.first || !same) {
       return fail(ErrorCode::damaged, "salvage_check",
                   "the new store does not contain what was written", output_->store_path());

@@ -6,8 +6,8 @@
 //   rebuilt   One of them is damaged, or the option `renumber` is given. Every record that fits the
 //             state of its own job or schedule is applied, and the result becomes the base of a new
 //             epoch without an index. With the option `hold`, it also gets the lost jobs that a
-//             backup has (salvage_from_backup.hpp). An intact store is rebuilt to take the jobs of
-//             another history (other_jobs.hpp).
+//             backup or an older epoch has (salvage_from_backup.hpp, older_epoch_jobs.hpp). An
+//             intact store is rebuilt to take the jobs of another history (other_jobs.hpp).
 #pragma once
 
 #include "engine/files/tree_walk.hpp"

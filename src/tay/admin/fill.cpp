@@ -65,6 +65,23 @@ Result<std::string> current_folder(Result<model::FileWindow> pointer) {
   return decode_current(bytes, current) ? "" : epoch_path(current.epoch_id) + '/';
 }
 
+// Among several epochs, the folder of the one that has the log; empty if nothing identifies it.
+Result<std::string> live_folder(const model::FillWork& work,
+                                const std::vector<std::string>& epochs) {
+  if (epochs.size() < 2) {
+    return std::string();
+  }
+  VARVE_ASSIGN(const Snapshot snapshot, take_snapshot(work.files, work.store, k_no_limit));
+  const Id id = snapshot.v2 ? snapshot.v2->current.epoch_id : Id{};
+  return is_zero(id) ? "" : epoch_path(id) + '/';
+}
+
+// The engine removes from older epochs what its index does not name, such as their tails. A file
+// there is therefore needed only if the survey has a fault in it.
+bool may_be_needed(const model::FillWork& work, const std::string& live, const std::string& file) {
+  return file.starts_with(live) || work.survey.has_fault_in(file);
+}
+
 // Empty if it is missing or damaged.
 Result<Manifest> manifest_in(const model::FillWork& work, const std::string& epoch) {
   VARVE_ASSIGN(model::FileWindow file, work.in_store(epoch + std::string(k_manifest_name)));
@@ -83,9 +100,8 @@ Result<std::vector<model::LogFile>> segments_in(const model::FillWork& work,
 Result<std::vector<model::LogFile>> segments_to_fill(const model::FillWork& work) {
   VARVE_ASSIGN(std::vector<std::string> folders, epoch_folders(work));
   // The current epoch comes last, as the end of the log.
-  VARVE_ASSIGN(const std::string current,
-               current_folder(work.in_store(std::string(k_current_name))));
-  std::ranges::partition(folders, [&](const std::string& one) { return one != current; });
+  VARVE_ASSIGN(const std::string live, live_folder(work, folders));
+  std::ranges::partition(folders, [&](const std::string& one) { return one != live; });
   if (folders.empty()) {
     folders.emplace_back();  // a Store v1
   }
@@ -94,6 +110,8 @@ Result<std::vector<model::LogFile>> segments_to_fill(const model::FillWork& work
     VARVE_ASSIGN(const auto logs, segments_in(work, epoch));
     out.insert(out.end(), logs.begin(), logs.end());
   }
+  std::erase_if(out,
+                [&](const model::LogFile& log) { return !may_be_needed(work, live, log.file); });
   if (std::ranges::all_of(out, [](const model::LogFile& log) { return log.from.empty(); })) {
     return fail(ErrorCode::damaged, "fill-from",
                 "the copy shares no segment with the queue, which may have been compacted since");
@@ -152,21 +170,29 @@ Result<std::vector<model::SideFile>> queue_side_files(const model::FillWork& wor
     out.push_back({std::string(k_current_name), SideFile::checked});
     out.push_back({std::string(k_store_name), SideFile::constant});  // of an adopted Store v1
   }
+  VARVE_ASSIGN(const std::string live, live_folder(work, epochs));
   for (const std::string& epoch : epochs) {
-    out.push_back({epoch + std::string(k_manifest_name), SideFile::checked});
-    out.push_back({epoch + "RECOVERY", SideFile::checked});
+    for (const std::string_view name : {k_manifest_name, k_recovery_name}) {
+      if (std::string file = epoch + std::string(name); may_be_needed(work, live, file)) {
+        out.push_back({std::move(file), SideFile::checked});
+      }
+    }
   }
   return out;
 }
 
-// The manifest has the digest of each base segment, so that needs no witness.
+// The manifest has the digest of each base segment, and the index that of each older segment that
+// it needs. Neither ever changes, so they need no witness.
 Result<void> prove_base_segments(model::FillWork& work) {
   VARVE_ASSIGN(const std::string epoch, current_folder(work.in_store(std::string(k_current_name))));
   VARVE_ASSIGN(const Manifest manifest, manifest_in(work, epoch));
   for (model::Offer& offer : work.offers) {
-    if (offer.proof == model::Proof::no_witness && offer.file.starts_with(epoch) &&
-        segment_id_of(io::split_path(offer.file).name).value_or(k_u64_max) <
-            manifest.tail_segment_id) {
+    const bool is_pinned =
+        offer.file.starts_with(epoch)
+            ? segment_id_of(io::split_path(offer.file).name).value_or(k_u64_max) <
+                  manifest.tail_segment_id
+            : !manifest.recovery_index.empty();
+    if (offer.proof == model::Proof::no_witness && is_pinned) {
       offer.proof = model::Proof::proven;
     }
   }

@@ -24,13 +24,15 @@ namespace {
 using model::Bound;
 using model::count_of;
 
-// Names the lost jobs that a backup has, as recovered or as vanishing, and no longer counts their
-// records among those that nothing is known of.
-void tell_backup_jobs(const BackupJobs& backup, bool are_taken, AffectedJobs& affected,
-                      SalvageReport& report) {
+// Names the lost jobs that a backup or an older epoch has, as recovered or as vanishing. Returns
+// the number of results that are there, but are not taken.
+std::uint64_t tell_backup_jobs(const BackupJobs& backup, bool are_taken, AffectedJobs& affected,
+                               SalvageReport& report) {
   Json::Array recovered;
   std::uint64_t results = 0;
+  std::size_t older = 0;
   for (const auto& [id, saved] : backup.jobs) {
+    older += saved.is_from_older_epoch ? 1 : 0;
     if (!saved.is_lost) {
       ++results;
     } else if (are_taken) {
@@ -39,21 +41,44 @@ void tell_backup_jobs(const BackupJobs& backup, bool are_taken, AffectedJobs& af
       affected.add(JobFate::vanishes, id, saved.job.state, saved.worker_key);
     }
   }
-  if (affected.lost_records) {
-    *affected.lost_records -= std::min(*affected.lost_records, backup.lost_records);
+  std::string taken = " will be taken from ";
+  taken += older != 0 ? "the queue's older epochs" : "";
+  if (older != backup.jobs.size()) {
+    taken += (older != 0 ? " and " : "") + backup.from;
   }
   if (const std::uint64_t count = recovered.size(); count != 0) {
-    model::add_consequence(report, model::consequence_of("jobs_recovered", Bound::exact, count,
-                                                         count_of(count, "lost job") +
-                                                             " will be taken from " + backup.from,
-                                                         std::move(recovered)));
+    model::add_consequence(
+        report, model::consequence_of("jobs_recovered", Bound::exact, count,
+                                      count_of(count, "lost job") + taken, std::move(recovered)));
   }
   if (results != 0 && are_taken) {
     model::add_consequence(report, model::consequence_of("results_recovered", Bound::exact, results,
-                                                         count_of(results, "lost result") +
-                                                             " will be taken from " + backup.from));
-  } else if (results != 0) {
-    model::add_consequence(report, results_vanish(results));
+                                                         count_of(results, "lost result") + taken));
+  }
+  return are_taken ? 0 : results;
+}
+
+// An earlier state of a schedule could repeat a due time, or undo a cancellation, so none returns.
+void tell_lost_names(const LostNames& lost, SalvageReport& report) {
+  if (lost.size() == 0) {
+    return;
+  }
+  std::string names;
+  for (const std::string& id : lost.schedules) {
+    names += (names.empty() ? "the schedule '" : ", the schedule '") + id + '\'';
+  }
+  for (const std::string& key : lost.gates) {
+    names += (names.empty() ? "the gate '" : ", the gate '") + key + '\'';
+  }
+  model::add_consequence(
+      report, model::consequence_of("records_lost", Bound::exact, lost.size(),
+                                    "the queue loses " + names +
+                                        (lost.gates.empty() ? "" : "; a lost gate is open")));
+  if (!lost.schedules.empty()) {
+    model::add_consequence(
+        report, model::consequence_of("follow_up", Bound::exact, 1,
+                                      "a lost schedule does not run until you declare it again; "
+                                      "check `varve job schedules STORE`"));
   }
 }
 
@@ -162,6 +187,7 @@ void SalvageImpact::find_holes() {
   for (const auto& [first, end] : present) {
     if (first > next) {
       lost_records_ += first - next;
+      lost_base_records_ += first <= first_change_ ? first - next : 0;
       after_last_hole_ = first > first_change_ ? first : 0;
     }
     next = std::max(next, end);
@@ -178,18 +204,54 @@ void SalvageImpact::find_holes() {
       break;
     }
   }
-  // An index has no sequences, and a segment of another store has not this one's.
+  // A segment of another store does not have this one's sequences.
   const bool has_foreign_end = !found_.segments.empty() && found_.segments.back().header &&
                                snapshot_.store_id &&
                                found_.segments.back().header->store_id != *snapshot_.store_id;
-  const bool lost_index = snapshot_.v2 && !snapshot_.v2->index_files.empty() && found_.first &&
-                          !found_.first->file.starts_with(snapshot_.segments_prefix);
-  is_end_lost_ = is_end_lost_ || has_foreign_end || lost_index;
+  is_end_lost_ = is_end_lost_ || has_foreign_end;
+}
+
+void SalvageImpact::count_index(const IndexLoss& loss) {
+  index_ = &loss;
+  lost_records_ -= lost_base_records_;  // the index names them, unless they were dead
+  is_end_lost_ = is_end_lost_ || !loss.names_all;
+}
+
+void SalvageImpact::see_in_base(const RecordHeader& header) {
+  if (header.schema != k_schema2) {
+    last_snapshot_ = header.sequence;
+  } else if (Schema2Type{header.type} == Schema2Type::result) {
+    first_result_ = std::min(first_result_, header.sequence);
+  } else {
+    ++records_between_;
+  }
+}
+
+// Apart from those that an index names.
+bool SalvageImpact::may_have_lost_schedule() const {
+  const bool has_hole_there =
+      last_snapshot_ + records_between_ + 1 < std::min(first_result_, first_change_);
+  return snapshot_.v2 &&
+         (is_end_lost_ || after_last_hole_ != 0 || (index_ == nullptr && has_hole_there));
+}
+
+// Of the jobs that stay.
+std::uint64_t SalvageImpact::results_lost_from_index() const {
+  const auto lacks_result = [this](const Id& id) {
+    const auto job = found_.jobs.index_of(id);
+    return job && found_.epoch.result(*job).length == 0;
+  };
+  return index_ == nullptr
+             ? 0
+             : static_cast<std::uint64_t>(std::ranges::count_if(index_->results, lacks_result));
 }
 
 void SalvageImpact::see(const RecordHeader& header, ByteSpan payload, bool kept, bool bridged) {
-  // A copy of a segment repeats records, and the snapshots precede all changes.
-  if (seen_.has(header.sequence) || header.sequence < first_change_) {
+  if (header.sequence < first_change_) {
+    see_in_base(header);
+    return;
+  }
+  if (seen_.has(header.sequence)) {  // a copy of a segment repeats records
     return;
   }
   seen_.add(header.sequence, header.sequence + 1);
@@ -263,12 +325,25 @@ AffectedJobs SalvageImpact::find_affected(const JobTable& jobs, bool doubts_all,
   for (const auto& [id, trace] : traces_) {
     if (trace.left_out && jobs.find(id) == nullptr && !is_from_backup(id)) {
       affected.add(JobFate::vanishes, id, *trace.left_out, trace.worker);
-      if (counts_insertions && trace.worker.empty()) {  // only its first record names the worker
+      // Only its first record names the worker.
+      if (counts_insertions && trace.worker.empty() &&
+          (index_ == nullptr || !index_->jobs.contains(id))) {
         ++affected.lost_insertions;
       }
     }
   }
-  affected.lost_records = is_end_lost_ ? std::nullopt : std::optional(lost_records_);
+  if (index_ != nullptr) {
+    for (const auto& [id, has_ended] : index_->jobs) {
+      if (!traces_.contains(id) && !is_from_backup(id)) {
+        affected.add_vanishing(id, has_ended);
+      }
+    }
+  }
+  // With an index, `lost_records_` has none of the records that a backup accounts for.
+  const std::uint64_t named = backup_ != nullptr && index_ == nullptr ? backup_->lost_records : 0;
+  affected.lost_records =
+      is_end_lost_ ? std::nullopt : std::optional(lost_records_ - std::min(lost_records_, named));
+  affected.may_lose_schedules = may_have_lost_schedule();
   if (is_end_lost_ || after_last_hole_ != 0 || has_left_out_schedules_) {
     affected.schedules = std::max<std::uint64_t>(active_schedules(found_), has_left_out_schedules_);
   }
@@ -305,12 +380,23 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
   }
   AffectedJobs affected = find_affected(jobs, doubts_all, holds);
   const bool has_backup_jobs = backup_ != nullptr && !backup_->jobs.empty();
-  if (has_backup_jobs && holds_jobs_) {
+  if (has_backup_jobs && holds_jobs_ &&
+      !std::ranges::all_of(backup_->jobs | std::views::values, &BackupJob::is_from_older_epoch)) {
     model::state_taken_from(backup_->from, request_, report);
   }
-  if (has_backup_jobs) {
-    tell_backup_jobs(*backup_, holds_jobs_, affected, report);
+  const std::uint64_t untaken_results =
+      has_backup_jobs ? tell_backup_jobs(*backup_, holds_jobs_, affected, report) : 0;
+  if (const std::uint64_t results = std::max(untaken_results, results_lost_from_index());
+      results != 0) {
+    model::add_consequence(report, results_vanish(results));
   }
+  LostNames lost = index_ != nullptr ? index_->names : LostNames();
+  if (backup_ != nullptr && affected.may_lose_schedules) {
+    const LostNames& more = backup_->lost_names;
+    lost.schedules.insert(more.schedules.begin(), more.schedules.end());
+    lost.gates.insert(more.gates.begin(), more.gates.end());
+  }
+  tell_lost_names(lost, report);
   tell_lost_terms(*snapshot_.root, jobs, report);
   const bool may_hold = affected.may_repeat_jobs() || has_backup_jobs;
   for (Consequence& one : std::move(affected).consequences(holds_jobs_)) {

@@ -24,6 +24,7 @@
 namespace varve::tay {
 
 struct BackupJobs;  // salvage_from_backup.hpp
+struct IndexLoss;   // index_loss.hpp
 
 // Follows one pass of a salvage. The arguments of the constructor outlive the object.
 class SalvageImpact {
@@ -37,6 +38,8 @@ class SalvageImpact {
   // Takes the lost jobs that a backup has, which outlive the object. With the option `hold` the new
   // store has them; otherwise they vanish.
   void count_backup(const BackupJobs& jobs) { backup_ = &jobs; }
+  // Takes what a checkpoint's index says about the loss, which outlives the object.
+  void count_index(const IndexLoss& loss);
   // Adds the consequences and the other ways to a report that has all its ranges, and returns the
   // holds of the new store. `jobs` are those of the new store.
   Result<Holds> finish(const JobTable& jobs, bool is_renumbered, SalvageReport& report) const;
@@ -53,6 +56,9 @@ class SalvageImpact {
     bool is_bridged = false;
   };
   void find_holes();
+  void see_in_base(const RecordHeader& header);
+  bool may_have_lost_schedule() const;
+  std::uint64_t results_lost_from_index() const;
   bool is_from_backup(const Id& id) const;
   JobChangeSince change_since(const Id& id, const Trace& trace, bool doubts_all) const;
   // Adds to `holds` if the request has the option `hold`.
@@ -67,12 +73,18 @@ class SalvageImpact {
   std::uint64_t first_change_ = 1;     // the sequence that follows the snapshots
   std::uint64_t after_last_hole_ = 0;  // among the changes; 0 without a hole there
   std::uint64_t lost_records_ = 0;
+  std::uint64_t lost_base_records_ = 0;  // among those
+  // A base has its schedules and gates between the last snapshot and the first result.
+  std::uint64_t last_snapshot_ = 0;
+  std::uint64_t first_result_ = k_u64_max;
+  std::uint64_t records_between_ = 0;
   bool is_end_lost_ = false;
   bool is_end_doubtful_ = false;  // a crash explains it, but so does a loss
   bool has_left_out_schedules_ = false;
   SequenceSet seen_;
   std::map<Id, Trace> traces_;
   const BackupJobs* backup_ = nullptr;
+  const IndexLoss* index_ = nullptr;
 };
 
 // Reports the files of policies and holds that cannot be read. Returns whether one is damaged,

@@ -2,15 +2,12 @@
 #include "tay/admin/salvage_from_backup.hpp"
 
 #include <algorithm>
-#include <functional>
-#include <ranges>
 #include <utility>
 
 #include "base/assert.hpp"
 #include "engine/salvage_context.hpp"
-#include "tay/payload/v2_records.hpp"
+#include "tay/admin/base_loss.hpp"
 #include "tay/read/job_values.hpp"
-#include "tay/state/replay.hpp"
 #include "tay/write/epoch_writer.hpp"
 
 namespace varve::tay {
@@ -28,30 +25,6 @@ std::optional<Snapshot> open_copy_of(io::FileSystem& files, const Snapshot& stor
   return *std::move(opened);
 }
 
-using SeeRecord = std::function<void(const RecordHeader&, SegmentPlace, ByteSpan payload)>;
-
-// Visits the intact records of the store's own segments, in order.
-Result<void> for_each_own_record(const Snapshot& snapshot, const Examination& found,
-                                 const SeeRecord& see) {
-  Bytes bytes;
-  for (std::uint32_t index = 0; index < found.segments.size(); ++index) {
-    const Segment& segment = found.segments[index];
-    if (segment.header && segment.header->store_id != snapshot.store_id) {
-      continue;
-    }
-    VARVE_ASSIGN(const auto file, open_segment(snapshot, found, index));
-    for (const LogRun& run : segment.runs) {
-      VARVE_TRY(read_run(*file, run, bytes));
-      for_each_record(bytes, run.begin,
-                      [&](const RecordHeader& header, std::uint64_t offset, ByteSpan payload) {
-                        see(header, {index, static_cast<std::uint32_t>(offset)}, payload);
-                        return true;
-                      });
-    }
-  }
-  return {};
-}
-
 bool has_hole_in_base(const Examination& found, const Manifest& manifest) {
   std::uint64_t next = 1;
   for (const Segment& segment : found.segments) {
@@ -61,186 +34,6 @@ bool has_hole_in_base(const Examination& found, const Manifest& manifest) {
   }
   return next < manifest.tail_first_sequence;
 }
-
-// The ids whose snapshots may have been in the holes of a base.
-class LostIds {
- public:
-  // Takes the intact records of the base in order: the id of a snapshot, or none for the schedules
-  // and results that follow them all.
-  void see(std::uint64_t sequence, const std::optional<Id>& id) {
-    if (std::exchange(next_sequence_, sequence + 1) != sequence && previous_) {
-      ranges_[*previous_] = id;
-    }
-    previous_ = id;
-  }
-  bool contains(const Id& id) const {
-    const auto after = ranges_.lower_bound(id);
-    if (after == ranges_.begin()) {
-      return false;
-    }
-    const std::optional<Id>& end = std::prev(after)->second;
-    return !end || id < *end;
-  }
-
- private:
-  std::map<Id, std::optional<Id>> ranges_;  // both ends are excluded
-  std::uint64_t next_sequence_ = 1;
-  std::optional<Id> previous_ = Id{};
-};
-
-// A surviving record of a job that the store's state lacks.
-struct OrphanRecord {
-  SegmentPlace place;
-  Event event;  // a result counts as a successful finish
-  std::uint64_t order = 0;
-  Bytes result = {};
-  bool is_result_only = false;  // it follows the finish, and has the job's final revision
-};
-
-struct BaseLoss {
-  LostIds ids;
-  std::map<Id, std::vector<OrphanRecord>> orphans;
-};
-
-std::optional<OrphanRecord> decode_orphan(const RecordHeader& header, SegmentPlace place,
-                                          ByteSpan payload, const EventBudget& budget) {
-  if (header.schema == k_event_schema && header.type == k_type_mutation) {
-    V2Mutation mutation;
-    if (decode_mutation(payload, budget, mutation)) {
-      return std::nullopt;
-    }
-    mutation.event.definition = {};  // it points into the payload
-    return OrphanRecord{place, mutation.event, mutation.availability_order};
-  }
-  Schema2Record record;
-  if (header.schema != k_schema2 ||
-      decode_schema2(Schema2Type{header.type}, payload, budget, record) || is_zero(record.job_id)) {
-    return std::nullopt;
-  }
-  OrphanRecord out{place, Event()};
-  out.event.type = EventType::finished;
-  out.event.job_id = record.job_id;
-  out.event.at = record.at;
-  out.event.expected_revision = record.expected_revision;
-  out.event.token = record.execution_token;
-  out.result.assign(record.result.begin(), record.result.end());
-  out.is_result_only = record.type == Schema2Type::result;
-  return out;
-}
-
-Result<BaseLoss> find_base_loss(const Snapshot& snapshot, const Examination& found,
-                                const EventBudget& budget) {
-  const std::uint64_t base_end = snapshot.v2->manifest->tail_first_sequence;
-  BaseLoss out;
-  const auto see = [&](const RecordHeader& header, SegmentPlace place, ByteSpan payload) {
-    const bool is_snapshot = header.schema == k_event_schema && header.type == k_type_snapshot;
-    if (header.sequence < base_end && !is_snapshot) {
-      out.ids.see(header.sequence, std::nullopt);
-    } else if (V2Snapshot stored;
-               header.sequence < base_end && !decode_snapshot(payload, budget, stored)) {
-      out.ids.see(header.sequence, stored.job.id);
-    }
-    if (auto orphan = decode_orphan(header, place, payload, budget);
-        orphan && found.jobs.find(orphan->event.job_id) == nullptr) {
-      const Id id = orphan->event.job_id;
-      out.orphans[id].push_back(*std::move(orphan));
-    }
-  };
-  VARVE_TRY(for_each_own_record(snapshot, found, see));
-  out.ids.see(base_end, std::nullopt);
-  return out;
-}
-
-// The state in which the event ends its job, if it does.
-std::optional<JobState> final_state_of(const Event& event) {
-  if (event.type == EventType::cancelled) {
-    return JobState::cancelled;
-  }
-  const auto disposition = static_cast<Disposition>(event.disposition);
-  if (event.type != EventType::finished || disposition == Disposition::retryable) {
-    return std::nullopt;
-  }
-  return disposition == Disposition::completed ? JobState::completed : JobState::discarded;
-}
-
-// Ends a job whose records before this one are lost. Its last start is then only an estimate.
-Job ended_by(Job job, const OrphanRecord& last, JobState state) {
-  const Event& event = last.event;
-  job.state = state;
-  job.revision = std::max(job.revision, event.expected_revision + (last.is_result_only ? 0 : 1));
-  job.execution = job.available_sequence = job.next_attempt = 0;
-  job.eligible_at = k_nil;
-  job.terminal_at = event.at;
-  job.completed_at = state == JobState::completed ? event.at : k_nil;
-  if (state != JobState::cancelled) {
-    job.revision = std::max(job.revision, job.cycle + 2);  // a start and a finish
-    job.attempt = state == JobState::discarded ? job.max_attempts : std::max(job.attempt, 1U);
-    job.attempted_at = job.attempted_at == k_nil ? event.at : job.attempted_at;
-    job.diagnostic = event.diagnostic != 0 ? event.diagnostic : job.diagnostic;
-  }
-  return job;
-}
-
-// Replays the surviving records of lost jobs over their states in a backup.
-class OrphanReplay {
- public:
-  // Returns false if the records are those of a later job with the same id. Otherwise adds the
-  // places of those that the job now reflects.
-  bool run(BackupJob& saved, const std::vector<OrphanRecord>& records,
-           std::vector<SegmentPlace>& replayed) {
-    [[maybe_unused]] const bool is_new =
-        table_.add(saved.job, saved.definition, saved.queue_key, saved.worker_key);
-    VARVE_ASSERT(is_new);
-    const Job& job = *table_.find(saved.job.id);
-    const auto misfit = std::ranges::find_if_not(
-        records, [&](const OrphanRecord& record) { return apply(job, record); });
-    auto reflected = misfit;
-    saved.job = job;
-    if (misfit != records.end()) {
-      if (job.state == JobState::completed || job.state == JobState::cancelled ||
-          misfit->event.type == EventType::inserted) {
-        return false;
-      }
-      if (const auto state = final_state_of(records.back().event)) {
-        saved.job = ended_by(job, records.back(), *state);
-        reflected = records.end();
-      } else if (job.state == JobState::discarded) {  // so it was retried since
-        retry(job, records.back().event.at);
-        saved.job = job;
-      }
-    }
-    for (const OrphanRecord& record : std::ranges::subrange(records.begin(), reflected)) {
-      replayed.push_back(record.place);
-      if (!record.result.empty() && saved.job.state == JobState::completed) {
-        saved.result = record.result;
-        saved.result_at = record.event.at;
-      }
-    }
-    return true;
-  }
-
- private:
-  bool apply(const Job& job, const OrphanRecord& record) {
-    const Event& event = record.event;
-    if (record.is_result_only) {
-      return job.state == JobState::completed && job.revision == event.expected_revision;
-    }
-    return event.type != EventType::inserted &&
-           table_.apply(event, {event.expected_revision + 1, record.order, 0, 0});
-  }
-
-  void retry(const Job& job, std::uint64_t at) {
-    Event event;
-    event.type = EventType::retried;
-    event.job_id = job.id;
-    event.at = event.due_at = at;
-    event.expected_revision = job.revision;
-    event.mode = 1;
-    table_.apply(event, {job.revision + 1, 1, 0, 0});
-  }
-
-  JobTable table_;
-};
 
 // Compares the store's surviving jobs with those of one intact backup.
 class BackupComparison {
@@ -283,26 +76,38 @@ class BackupComparison {
     std::erase_if(wanted, [this](std::uint32_t index) { return !is_wanted(index); });
     BackupJobs out;
     out.from = copy_.path;
-    OrphanReplay replay;
+    const bool is_same_epoch = manifest_.epoch_id == copy_.v2->manifest->epoch_id;
+    const bool is_source = manifest_.source_epoch_id == copy_.v2->manifest->epoch_id;
     const auto take = [&](std::uint32_t index, const JobValues& values) -> Result<bool> {
       const Job& job = saved_.jobs.jobs()[index];
       BackupJob one = backup_job_of(saved_, index, values);
       one.is_lost = surviving(job) == nullptr;
-      const auto records = loss_.orphans.find(job.id);
-      const bool has_records = records != loss_.orphans.end();
-      if (has_records && !replay.run(one, records->second, out.replayed)) {
+      const bool has_records = loss_.orphans.contains(job.id);
+      if (!replay_orphans(loss_, is_same_epoch ? job.revision : 0, one, out.replayed)) {
         return true;
       }
       // A job that is older than one which both have is of the store's history. With further
       // epochs between the two, an earlier salvage may have lost it.
-      const bool was_in_base = manifest_.source_epoch_id == copy_.v2->manifest->epoch_id &&
-                               job.inserted_at <= shared_until_ms_ && !may_have_expired(job);
+      const bool was_in_base =
+          is_source && job.inserted_at <= shared_until_ms_ && !may_have_expired(job);
       const bool may_lack_retry = job.state == JobState::discarded;
       out.lost_records += has_records || (was_in_base && !may_lack_retry) ? 1 : 0;
       out.jobs.emplace(job.id, std::move(one));
       return true;
     };
     VARVE_TRY(for_each_job(copy_, saved_, wanted, take));
+    // A store never removes a schedule or a gate.
+    for (const auto& [id, schedule] : saved_.epoch.schedules()) {
+      if (!found_.epoch.schedules().contains(id)) {
+        out.lost_names.schedules.insert(id);
+      }
+    }
+    for (const auto& [key, gate] : saved_.jobs.gates()) {
+      if (!found_.jobs.gates().contains(key)) {
+        out.lost_names.gates.insert(key);
+      }
+    }
+    out.lost_records += is_source ? out.lost_names.size() : 0;
     return out;
   }
 
@@ -357,18 +162,19 @@ BackupJob backup_job_of(const Examination& saved, std::uint32_t index, const Job
 }
 
 Result<BackupJobs> find_jobs_in_backups(io::FileSystem& files, const Snapshot& snapshot,
-                                        const Examination& found, const SalvageRequest& request,
-                                        const Budgets& budgets) {
+                                        const Examination& found,
+                                        const std::optional<IndexLoss>& index,
+                                        const SalvageRequest& request, const Budgets& budgets) {
   const std::optional<Manifest>& manifest = snapshot.v2->manifest;
-  // The base of a checkpoint has only a part of the jobs, in no order.
-  if (!manifest || snapshot.v2->is_checkpoint() || !has_hole_in_base(found, *manifest)) {
+  if (!manifest || !(index ? index->may_have_lost() : has_hole_in_base(found, *manifest))) {
     return BackupJobs();
   }
   std::optional<BaseLoss> loss;
   for (const std::string& path : model::context_of(request).copies) {
     const std::optional<Snapshot> copy = open_copy_of(files, snapshot, path);
-    // A copy of this epoch has been asked for the lost bytes themselves.
-    if (!copy || copy->v2->manifest->epoch_id == manifest->epoch_id) {
+    // A copy of this epoch has been asked for the lost bytes themselves, but a fill cannot bring
+    // back the directory of an older epoch.
+    if (!copy || (copy->v2->manifest->epoch_id == manifest->epoch_id && !index)) {
       continue;
     }
     const auto saved = examine(*copy, {.threads = request.threads, .budgets = budgets});
@@ -376,7 +182,7 @@ Result<BackupJobs> find_jobs_in_backups(io::FileSystem& files, const Snapshot& s
       continue;
     }
     if (!loss) {
-      VARVE_ASSIGN(loss, find_base_loss(snapshot, found, budgets.event));
+      VARVE_ASSIGN(loss, find_base_loss(snapshot, found, index, budgets.event));
     }
     const BackupComparison comparison(*manifest, found, *loss, *copy, *saved);
     if (comparison.is_of_another_history()) {

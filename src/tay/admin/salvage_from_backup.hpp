@@ -3,6 +3,7 @@
 // rewritten the files since, so no byte can be filled, but the backup still has the jobs.
 //
 //   1. The base is sorted by job id, so the intact snapshots around a hole bound the lost ids.
+//      In a checkpoint, the index names them.
 //   2. Take the newest intact backup of this store that the surviving jobs do not contradict.
 //   3. Take its jobs within those bounds, and replay their surviving records over them. Where the
 //      records between the backup and the compaction are needed for that, only an end is applied.
@@ -19,6 +20,7 @@
 #include <string>
 #include <vector>
 
+#include "tay/admin/index_loss.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/job_values.hpp"
 #include "tay/read/v2_root.hpp"
@@ -34,27 +36,30 @@ struct BackupJob {
   Bytes result;  // empty if it has none
   std::uint64_t result_at = 0;
   bool is_lost = true;  // otherwise the store has the job, and has lost only its result
+  bool is_from_older_epoch = false;  // of the store itself; see older_epoch_jobs.hpp
 };
 
 // The job with this index in a backup's examination.
 BackupJob backup_job_of(const Examination& saved, std::uint32_t index, const JobValues& values);
 
 struct BackupJobs {
-  std::string from;  // the backup's store
+  std::string from;  // the backup's store; empty if there is none
   std::map<Id, BackupJob> jobs;
   std::vector<SegmentPlace> replayed;  // the store's records that went into them
-  std::uint64_t lost_records = 0;      // how many lost records they are known to replace
+  std::uint64_t lost_records = 0;      // how many lost records they are known to replace or name
+  LostNames lost_names;                // these are never taken
 };
 
 using TakeJobValues =
     std::function<Result<void>(std::uint32_t index, ByteSpan definition, ByteSpan result)>;
 
 // `found` is the examination of `snapshot`. The result is empty unless the request names copies
-// and the base has a hole. A copy that cannot be read is passed over; errors are those of reading
-// the store.
+// and the base or `index` has a loss. A copy that cannot be read is passed over; errors are those
+// of reading the store.
 Result<BackupJobs> find_jobs_in_backups(io::FileSystem& files, const Snapshot& snapshot,
-                                        const Examination& found, const SalvageRequest& request,
-                                        const Budgets& budgets);
+                                        const Examination& found,
+                                        const std::optional<IndexLoss>& index,
+                                        const SalvageRequest& request, const Budgets& budgets);
 
 // Adds them to the state. Their values are not in the store's files, so only
 // for_each_salvaged_job() can read that state.

@@ -9,9 +9,8 @@
 
 namespace varve::tay {
 
-// The manifest whose retention the new epoch gets: the store's own, with one flipped bit corrected,
-// or else a copy's, or else one that keeps ended jobs forever. In the last two cases it adds a
-// consequence to `report`.
+// The manifest whose retention the new epoch gets: the store's own, or else a copy's, or else one
+// that keeps ended jobs forever. In the last two cases it adds a consequence to `report`.
 Manifest manifest_with_retention(io::FileSystem& files, const Snapshot& snapshot,
                                  const SalvageRequest& request, SalvageReport& report);
 

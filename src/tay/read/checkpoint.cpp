@@ -14,9 +14,6 @@ namespace varve::tay {
 
 namespace {
 
-// Of a gate in the tree `schedules`, before its availability key.
-constexpr std::string_view k_gate_key_prefix("\0availability:", 14);
-
 class CheckpointLoader {
  public:
   CheckpointLoader(const Snapshot& snapshot, const ExamineRequest& request,

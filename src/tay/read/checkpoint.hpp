@@ -13,6 +13,9 @@
 
 namespace varve::tay {
 
+// Of a gate in the tree `schedules`, before its availability key.
+inline constexpr std::string_view k_gate_key_prefix("\0availability:", 14);
+
 // Fills in `out`, whose segments have been walked and whose jobs are still empty. Returns false if
 // anything was refused. Errors: io, or ErrorCode::locked if a compaction removed a file.
 Result<bool> load_checkpoint(const Snapshot& snapshot, const IndexDescriptor& index,

@@ -129,6 +129,38 @@ void note_manifest_fault(Snapshot& snapshot, const std::string& file, const Mani
   snapshot.problems.back().is_newer = fault.is_newer;
 }
 
+// The manifest with this SHA-256, if `stored` differs from it in one byte; otherwise empty. A CRC
+// is linear, so undoing its steps on the checksum's error shows each byte that could explain it.
+Bytes with_wrong_byte_corrected(const Bytes& stored, const base::Sha256& digest) {
+  constexpr std::size_t k_crc_bytes = 4;
+  constexpr std::uint32_t k_crc32c_polynomial = 0x82F63B78;  // reflected
+  if (stored.size() <= k_crc_bytes) {
+    return {};
+  }
+  const std::size_t covered = stored.size() - k_crc_bytes;
+  const std::uint32_t crc = base::crc32c(ByteSpan(stored).first(covered));
+  Bytes bytes = stored;
+  base::store_be(bytes.data() + covered, crc);
+  if (base::sha256(bytes) == digest) {
+    return bytes;
+  }
+  bytes = stored;
+  std::uint32_t error = crc ^ base::u32be(stored.data() + covered);
+  for (std::size_t at = covered; at-- > 0 && error != 0;) {
+    for (int bit = 0; bit < 8; ++bit) {
+      error = (error >> 31) != 0 ? ((error ^ k_crc32c_polynomial) << 1) | 1 : error << 1;
+    }
+    if (error <= 0xFF) {
+      bytes[at] ^= static_cast<std::byte>(error);
+      if (base::sha256(bytes) == digest) {
+        return bytes;
+      }
+      bytes[at] = stored[at];
+    }
+  }
+  return {};
+}
+
 Result<void> read_manifest(Snapshot& snapshot, const io::Directory& epoch, V2State& state) {
   const std::string shown = epoch_path(state.current.epoch_id) + "/MANIFEST";
   const auto identity = epoch.identity_of(k_manifest_name);
@@ -141,12 +173,16 @@ Result<void> read_manifest(Snapshot& snapshot, const io::Directory& epoch, V2Sta
     return {};
   }
   VARVE_TRY(read_marker(epoch, k_manifest_name, shown, k_max_manifest_bytes, snapshot));
-  const Bytes& bytes = snapshot.marker(shown)->bytes;
+  Bytes bytes = snapshot.marker(shown)->bytes;
   Manifest manifest;
   if (const auto fault = decode_manifest(bytes, manifest)) {
     note_manifest_fault(snapshot, shown, *fault);
     state.has_newer_manifest = fault->is_newer;
-    return {};
+    // The store stays damaged, but only the manifest leads to the jobs of older epochs.
+    bytes = with_wrong_byte_corrected(bytes, state.current.manifest_digest);
+    if (fault->is_newer || decode_manifest(bytes, manifest)) {
+      return {};
+    }
   }
   const bool named = !is_zero(state.current.store_id);  // by a valid CURRENT
   const bool is_replaced = named && base::sha256(bytes) != state.current.manifest_digest;

@@ -215,6 +215,17 @@ class NewerData(RepairTest):
                 self.assertTrue(self.has(self.work / "backups", mark))
                 self.varve("verify", "--max-age", "1h", "backups", expect=2)
 
+    def test_an_upgrade_that_understands_the_data_raises_no_alarm(self):
+        for kind in KINDS:
+            with self.subTest(kind):
+                self.begin(kind)
+                self.varve("backup", self.store, *KEEP)
+                (earlier,) = self.backups()
+                (earlier / "varve-newer").write_text("An earlier release wrote this note.\n")
+                self.assertNotIn("is kept", self.varve("backup", self.store, *KEEP).stderr)
+                self.assertFalse(earlier.exists())
+                self.varve("verify", "backups", "--max-age", "1h")
+
     def test_an_archive_that_has_lost_its_newer_end_is_not_healthy(self):
         self.begin("jss")
         end = self.end()

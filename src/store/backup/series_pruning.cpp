@@ -20,6 +20,7 @@
 #include "model/newer_data.hpp"
 #include "model/repair_advice.hpp"
 #include "store/backup/backup_directory.hpp"
+#include "store/backup/backup_verdict.hpp"
 #include "store/backup/compare_copies.hpp"
 #include "store/backup/opaque_copies.hpp"
 
@@ -324,8 +325,12 @@ class SeriesPruning {
     facts.repaired = since.has_lossy_event || (has_damage_ended && !since.has_event);
     const bool replaced =
         facts.recreated || facts.repaired || facts.held || since.has_lossless_salvage;
-    VARVE_ASSIGN(const bool was_newer, has_newer_data(place_of(entry.name)));
+    VARVE_ASSIGN(bool was_newer, has_newer_data(place_of(entry.name)));
     VARVE_ASSIGN(const bool is_newer, has_newer_data(later));
+    if (was_newer && !is_newer) {  // the note may be of an earlier build, which understood less
+      VARVE_ASSIGN(was_newer, find_newer_data(run_.format, run_.files, copy_in(entry.name),
+                                              run_.open_options()));
+    }
     const bool has_lost_newer_data = was_newer && !is_newer;
     surveyed_[index].has_lost_newer_data = has_lost_newer_data;
     if (!replaced && !has_lost_newer_data && is_vouched_for(index, later)) {

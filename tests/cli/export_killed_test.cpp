@@ -10,9 +10,9 @@ namespace {
 
 std::string make_archive(const ScratchDirectory& scratch) {
   const std::string archive = (scratch / "archive").string();
-  const RunResult made = run_command(
-      {"python3", VARVE_TEST_SOURCE_DIR "/tests/oracle/make_jss.py", "--out", archive,
-       "--segments", "3", "--events", small_run() ? "6000" : "20000", "--seed", "3"});
+  const RunResult made =
+      run_command({"python3", VARVE_TEST_SOURCE_DIR "/tests/oracle/make_jss.py", "--out", archive,
+                   "--segments", "3", "--events", small_run() ? "6000" : "20000", "--seed", "3"});
   EXPECT_EQ(made.exit_code, 0) << made.err;
   return archive;
 }

@@ -35,10 +35,9 @@ class Schemas : public testing::Test {
   void TearDown() override {
     RunOptions options;
     options.input = pairs_;
-    const RunResult result =
-        run_command({"python3",
-                     std::string(VARVE_TEST_SOURCE_DIR) + "/tests/cli/check_json.py", "--pairs"},
-                    options);
+    const RunResult result = run_command(
+        {"python3", std::string(VARVE_TEST_SOURCE_DIR) + "/tests/cli/check_json.py", "--pairs"},
+        options);
     if (result.exit_code == 77) {
       GTEST_SKIP() << "the module jsonschema is not installed";
     }

@@ -372,10 +372,9 @@ TEST(ReceiptProgram, WritesReplacesAndRefuses) {
     one_line += c == '\n' ? ' ' : c;
   }
   pairs.input = "verify\t" + json.out + "verify-receipt\t" + one_line + "\n";
-  const RunResult checked =
-      run_command({"python3",
-                   std::string(VARVE_TEST_SOURCE_DIR) + "/tests/cli/check_json.py", "--pairs"},
-                  pairs);
+  const RunResult checked = run_command(
+      {"python3", std::string(VARVE_TEST_SOURCE_DIR) + "/tests/cli/check_json.py", "--pairs"},
+      pairs);
   EXPECT_TRUE(checked.exit_code == 0 || checked.exit_code == 77) << checked.err;
   // Misuse, and what is no receipt: told before anything is checked.
   EXPECT_EQ(run_tool({"verify", "--quick", "--receipt", file, store.path()}).exit_code, 64);

@@ -86,8 +86,8 @@ TEST(UntypedFile, IsNotDamagedByAFreedRoot) {
   const varve::test::ScratchDirectory scratch;
   const std::string path = scratch / "file";
   const std::string generator = VARVE_TEST_SOURCE_DIR "/tests/oracle/make_kladde.py";
-  varve::test::run_command({"python3", "-B", generator, "--out", path, "--flushes=6",
-                            "--transactions=30", "--seed=1"});
+  varve::test::run_command(
+      {"python3", "-B", generator, "--out", path, "--flushes=6", "--transactions=30", "--seed=1"});
   const auto verified = run_tool({"verify", path});
   EXPECT_EQ(verified.exit_code, 0);
   EXPECT_THAT(verified.out, HasSubstr("dangling-root"));

@@ -14,8 +14,8 @@ class Oracle : public ::testing::TestWithParam<std::pair<Dialect, Shape>> {
  protected:
   std::string read(const char* what) const {
     const auto result =
-        run_command({"python3", VARVE_TEST_SOURCE_DIR "/tests/oracle/read_kladde.py",
-                     path_, what, "--dialect", letter()});
+        run_command({"python3", VARVE_TEST_SOURCE_DIR "/tests/oracle/read_kladde.py", path_, what,
+                     "--dialect", letter()});
     EXPECT_EQ(result.exit_code, 0) << result.err;
     EXPECT_EQ(result.err, "");
     return result.out;

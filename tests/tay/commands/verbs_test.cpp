@@ -39,9 +39,8 @@ class Verbs : public ::testing::Test {
   }
   // What the Python reader prints; the store must be one that it accepts.
   std::string oracle(const char* name, const char* option) {
-    const auto result =
-        run_command({"python3", VARVE_TEST_SOURCE_DIR "/tests/oracle/read_tay.py", option,
-                     path(name)});
+    const auto result = run_command(
+        {"python3", VARVE_TEST_SOURCE_DIR "/tests/oracle/read_tay.py", option, path(name)});
     EXPECT_EQ(result.exit_code, 0) << result.err;
     return result.out;
   }

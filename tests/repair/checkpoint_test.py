@@ -129,7 +129,7 @@ class Checkpoint(RepairTest):
                 self.assertNotIn("unlisted", report)
 
     def test_without_an_index_only_a_backup_names_a_lost_schedule(self):
-        for words, text in (((), "a schedule or gate may be lost"),
+        for words, text in (((), "as may a schedule or gate"),
                             (("--backups", "backups"), "the schedule 'weekly'")):
             with self.subTest(words):
                 self.begin("r2.1-gate-indexed")

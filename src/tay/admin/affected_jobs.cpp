@@ -114,10 +114,7 @@ void AffectedJobs::add_lost(std::vector<Consequence>& out) {
                   " that had been accepted or retried will vanish without finishing");
   add_listed_jobs(out, "ended_jobs_vanish", vanishing_ended_,
                   " that had ended will vanish, with any result");
-  const std::string or_schedule =
-      may_lose_schedules
-          ? "; a schedule or gate may be lost too, so check `varve job schedules STORE`"
-          : "";
+  const std::string or_schedule = may_lose_schedules ? ", as may a schedule or gate" : "";
   if (!lost_records) {
     out.push_back(model::consequence_of(
         "jobs_may_vanish", model::Bound::at_least, 0,

@@ -66,7 +66,11 @@ TEST_F(Repair, AKeyKeptElsewhereIsNoDamageToRestore) {
   must("varve restore good -o s --replace; varve verify s --key-file key");
   EXPECT_EQ(shell("varve verify s").exit_code, 3);
   EXPECT_EQ(shell("varve verify broken").exit_code, 2);
-  refuses("varve repair s --backups good --yes", 3, "key");
+  refuses("varve repair s --yes", 3, "--key-file");
+  // Its backup has no key either, so nothing is lost.
+  const std::string before = tree_snapshot(scratch_ / "s");
+  EXPECT_THAT(must("varve repair s --backups good --yes 2>&1"), ::testing::HasSubstr("key"));
+  EXPECT_EQ(tree_snapshot(scratch_ / "s"), before);
   // A key that was in the store comes back from its backup.
   must("cp key s/master.key; varve backup s -o with-key; rm s/master.key");
   must("varve repair s --backups with-key; cmp key s/master.key");

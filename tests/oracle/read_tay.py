@@ -175,7 +175,7 @@ def main():
             if stored.key is not None:
                 line["availability_key"] = stored.key
             if found.gates.get(stored.key, {}).get("status") == "unavailable":
-                line["unavailable_until"] = found.gates[stored.key]["retry_at"]
+                line["gate_retry_at"] = found.gates[stored.key]["retry_at"]
             print(compact(line))
     else:
         out = {"expected": found.expected(), "segments": found.segments(),

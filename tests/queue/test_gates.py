@@ -26,7 +26,7 @@ class Gates(HttpServed):
         worker.report("succeeded", probe)
         self.assertEqual(worker.receive()["job_id"], second)
         self.assertEqual(self.stored(first)["diagnostic_code"], 8)
-        self.assertNotIn("unavailable_until", self.stored(second))
+        self.assertNotIn("gate_retry_at", self.stored(second))
 
     def test_without_a_key_it_is_an_ordinary_failure(self):
         plain, keyed = self.add(), self.add(availability_key="smtp")

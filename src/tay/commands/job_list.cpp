@@ -89,7 +89,7 @@ model::ListedJob listed_job(MapFields in) {
   out.max_attempts = in.integer("max_attempts");
   out.retries_forever = is_set(in, "retries_forever");
   out.availability_key = in.has("availability_key") ? in.text("availability_key") : "";
-  out.unavailable_until = time("unavailable_until");
+  out.unavailable_until = time("gate_retry_at");
   out.inserted_at = in.time("inserted_at");
   out.eligible_at = time("eligible_at");
   out.attempted_at = time("attempted_at");

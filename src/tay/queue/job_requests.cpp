@@ -287,7 +287,7 @@ Result<Json> JobProtocol::job_json(JobEngine::Index index, bool full) const {
   }
   const Job& stored = engine_.job(index);
   if (const std::uint64_t until = engine_.jobs().unavailable_until(stored); until != k_nil) {
-    job.set("unavailable_until", until);
+    job.set("gate_retry_at", until);
   }
   const std::optional<JobAttempt> current = current_attempt(stored);
   add_job_notes(job, stored, engine_.errors(), engine_.terms(), current ? &*current : nullptr);

@@ -98,7 +98,7 @@ const Schema& state_schema() {
        .role = ColumnRole::derived},
       {"retries_forever", boolean},
       {"availability_key", text, true},
-      {"unavailable_until", uint64, true},
+      {"gate_retry_at", uint64, true},
   }};
   return schema;
 }

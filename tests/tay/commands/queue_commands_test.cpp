@@ -82,8 +82,8 @@ TEST_F(QueueCommands, InfiniteRetriesAndGatesAreShownCopiedAndCompacted) {
   }
   expect_oracle_reads(store);
   const std::string state = tool({"state", store});
-  EXPECT_THAT(
-      state, HasSubstr(R"("retries_forever":true,"availability_key":"smtp","unavailable_until":)"));
+  EXPECT_THAT(state,
+              HasSubstr(R"("retries_forever":true,"availability_key":"smtp","gate_retry_at":)"));
   const std::string shown = tool({"job", "show", store, base::to_hex(numbered(1))});
   EXPECT_THAT(shown, HasSubstr("attempt 1 of infinity"));
   EXPECT_THAT(shown, HasSubstr("smtp, unavailable"));

@@ -88,7 +88,7 @@ class ListedJobSink final : public BatchSink {
       job.max_attempts = column("max_attempts").value<std::uint32_t>(row);
       job.retries_forever = column("retries_forever").value<std::uint8_t>(row) != 0;
       job.availability_key = column("availability_key").bytes(row);
-      job.unavailable_until = time("unavailable_until");
+      job.unavailable_until = time("gate_retry_at");
       job.inserted_at = time("inserted_at").value_or(0);
       job.eligible_at = time("eligible_at");
       job.attempted_at = time("attempted_at");

@@ -61,7 +61,7 @@ class Deploy(Served):
             client.ask("schedule", task="w", every={"days": 1}, declaration_id=name, delay=60,
                        **more)
             return {one["schedule_id"]: one
-                    for one in self.lines("state", self.store, "--schedules")}[name]
+                    for one in self.lines("state", "--schedules")}[name]
 
         client = Peer(self)
         bare = declare("bare")

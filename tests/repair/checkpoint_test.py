@@ -54,7 +54,7 @@ class Checkpoint(RepairTest):
 
     def damage_first(self, mark):
         record = next(one for one in self.rows("cat", self.store) if mark in json.dumps(one))
-        flip(next(self.store.glob(f"epochs/*/{BASE}")), record["offset"] + 30)
+        flip(next(self.store.glob(f"epochs/*/{BASE}")), record["at"]["offset"] + 30)
 
     def repaired(self, *words):
         done = self.varve("repair", self.store, "--yes", "--list", *words, expect=None)

@@ -89,7 +89,7 @@ TEST_F(EpochCopy, ATornTailLosesOnlyItsLastRecord) {
   varve::test::write_file(source / "notes.txt", "mine");
   const SalvageReport report = salvage();
   EXPECT_EQ(report.verdict, Verdict::torn);
-  EXPECT_EQ(report.kept.records, 2U);
+  EXPECT_EQ(report.kept.records, 7U);  // five are in the older epoch
   EXPECT_EQ(report.set_aside.records, 0U);
   EXPECT_EQ(jobs_in(target), R"(1:completed="one" 2:executing 4:available)");
   for (const std::string& name :

@@ -84,6 +84,7 @@ struct Dated {
 struct Member : Person, Dated {
   [[no_unique_address]] std::monostate nothing;
   int credit = 0;
+  // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method): it replaces the base's fields
   VARVE_KLADDE_CHECKED_STRUCT(Member, nothing, credit, name, year)
 };
 

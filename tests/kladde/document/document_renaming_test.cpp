@@ -170,6 +170,7 @@ struct Item {
 }  // namespace third
 struct Derived : third::Item {
   int added = 5;
+  // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method): it replaces the base's fields
   VARVE_KLADDE_CHECKED_STRUCT(Derived, added, amount, stock)
 };
 struct WithBoth {

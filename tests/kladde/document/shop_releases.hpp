@@ -87,6 +87,7 @@ using Release8 = Outlet<Customers7, PackedVector<std::int32_t>, Motto8>;  // an 
 using Release9 = Outlet<Customers7, PackedVector<std::int32_t>, Motto8, std::int64_t>;  // cents
 struct Release10 : Release9 {  // a field, after the step
   double tax = 0.19;
+  // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method): it replaces the base's fields
   VARVE_KLADDE_CHECKED_STRUCT(Release10, hours, price, customers, sales, motto, tax)
 };
 

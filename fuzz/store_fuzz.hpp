@@ -203,7 +203,13 @@ inline void look_at_salvage(const Format& format, io::SimulatedFileSystem& files
       std::ranges::all_of(of_new.findings(), [](const Finding& finding) {
         return finding.severity != Severity::error || finding.unit == "types";
       });
-  require(again->verdict == Verdict::clean || (verdict != Verdict::clean && value_is_lost));
+  // A unit of a later release is kept, so the copy is not understood either.
+  const bool keeps_newer_data = std::ranges::any_of(findings.findings(), &Finding::is_newer) &&
+                                std::ranges::all_of(of_new.findings(), [](const Finding& finding) {
+                                  return finding.severity != Severity::error || finding.is_newer;
+                                });
+  require(again->verdict == Verdict::clean ||
+          (verdict != Verdict::clean && (value_is_lost || keeps_newer_data)));
 }
 
 // Threads, writers and salvage each cost as much as all the rest: a number from the input says

@@ -74,9 +74,9 @@ endif()
 # For the program, the Python module and the extensions, so that they run where GCC 16 is absent. A
 # module exports nothing of its copy, because its host may have loaded another C++ runtime.
 add_library(varve_own_runtime INTERFACE)
-target_link_options(varve_own_runtime INTERFACE LINKER:--exclude-libs,ALL)
-if(NOT VARVE_SANITIZE)  # the sanitizers intercept functions of the shared runtime
-  target_link_options(varve_own_runtime INTERFACE -static-libstdc++ -static-libgcc)
+if(NOT VARVE_SANITIZE)  # a sanitizer must export its malloc, and intercepts the shared runtime
+  target_link_options(varve_own_runtime INTERFACE -static-libstdc++ -static-libgcc
+                      LINKER:--exclude-libs,ALL)
 endif()
 # The linker keeps the first copy of each template. With these options, that is the library's optimised
 # copy and not one from an unoptimised program.

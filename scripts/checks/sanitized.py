@@ -90,18 +90,21 @@ def test(folder: str, known: set[str], arguments: list[str]) -> int:
     ctest = ["ctest", "--test-dir", str(BUILD)]
     listing = json.loads(subprocess.check_output([*ctest, "--show-only=json-v1"]))
     by_suite = folders_by_suite()
-    numbers = []
-    for number, entry in enumerate(listing["tests"], 1):
+    names = []
+    for entry in listing["tests"]:
         if entry["name"].endswith("_NOT_BUILT"):
             continue
         folders = folders_of(entry["name"], entry.get("command", []), by_suite)
         if folders and not folders & known:
             sys.exit(f"No part of scripts/checks/catalogue.py runs the test {entry['name']}.")
         if folder in folders:
-            numbers.append(str(number))
-    if not numbers:
+            names.append(entry["name"])
+    if not names:
         sys.exit(f"tests/{folder} has no tests in the sanitized build.")
+    # By name, because with -R or -E, ctest would apply numbers to the tests that those leave.
+    chosen = BUILD / f"tests-of-{folder}.txt"
+    chosen.write_text("\n".join(names) + "\n", encoding="utf-8")
     # Many tests wait, hence one job more than cores.
     ctest += ["-j", str(len(os.sched_getaffinity(0)) + 1), "--output-on-failure"]
-    ctest += ["--no-tests=error", "-I", ",".join(["0", "0", "1", *numbers]), *arguments]
+    ctest += ["--no-tests=error", "--tests-from-file", str(chosen), *arguments]
     return subprocess.run(ctest, env=os.environ | {"VARVE_TEST_SMALL": "1"}).returncode

@@ -48,7 +48,6 @@ target_compile_options(varve_settings INTERFACE
 # The parsers of simdjson have another layout where its development checks are on, and it takes them
 # to be on in files that are not optimised: all files must agree.
 target_compile_definitions(varve_settings INTERFACE SIMDJSON_DEVELOPMENT_CHECKS=0)
-target_compile_definitions(varve_settings INTERFACE VARVE_WARN_UNUSED_RESULT)
 target_compile_options(varve_settings INTERFACE
   "$<$<CXX_COMPILER_ID:Clang>:-Wthread-safety;-Werror=thread-safety>")
 if(VARVE_WERROR)

@@ -30,8 +30,8 @@ struct CreateOptions {
 };
 
 // Makes an empty store in a directory that does not exist or is empty; EEXIST otherwise.
-VARVE_NODISCARD Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
-                                                 const CreateOptions& options = {});
+Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
+                                 const CreateOptions& options = {});
 
 struct JournalOptions {
   // Whether append() makes its frame durable before it returns. Without it a frame survives the
@@ -142,7 +142,7 @@ struct Appended {
 class PayloadSink {
  public:
   virtual ~PayloadSink() = default;
-  VARVE_NODISCARD virtual Result<void> add(std::span<const std::byte> payload) = 0;
+  virtual Result<void> add(std::span<const std::byte> payload) = 0;
 };
 
 // Where compaction gets the live state from. An exception from any of its functions ends the
@@ -152,17 +152,16 @@ class LiveStateSource {
   virtual ~LiveStateSource() = default;
   // Called under the append lock: the state to write is that of all frames before `end`. Must be
   // quick; a source that reads the log itself has nothing to do here.
-  VARVE_NODISCARD virtual Result<void> freeze(const JournalEnd& end) = 0;
+  virtual Result<void> freeze(const JournalEnd& end) = 0;
   // Gives the frozen state as payloads, while appends go on.
-  VARVE_NODISCARD virtual Result<void> write(PayloadSink& sink) = 0;
+  virtual Result<void> write(PayloadSink& sink) = 0;
   // A payload that was appended meanwhile and is carried over. nullopt: as it is. Called on the
   // thread that compacts.
-  VARVE_NODISCARD virtual Result<std::optional<std::string>> carry(
-      std::span<const std::byte> payload) = 0;
+  virtual Result<std::optional<std::string>> carry(std::span<const std::byte> payload) = 0;
   // The payloads of the frozen state as they were read back from the new generation, in order, then
   // once confirmed(). A failure ends the compaction, and the old generation stays.
-  VARVE_NODISCARD virtual Result<void> confirm(std::span<const std::byte> payload) = 0;
-  VARVE_NODISCARD virtual Result<void> confirmed() = 0;
+  virtual Result<void> confirm(std::span<const std::byte> payload) = 0;
+  virtual Result<void> confirmed() = 0;
 };
 
 struct CompactionReport {
@@ -193,35 +192,34 @@ class Journal {
   // ErrorCode::damaged (nothing changed but the lock file) with the format's word:
   // corrupt-committed, segment-gap, segments-missing, oversized-segment, bad-manifest,
   // bad-pointer...
-  VARVE_NODISCARD static Result<std::unique_ptr<Journal>> open(io::FileSystem& files,
-                                                               const std::string& path,
-                                                               const JournalOptions& options = {});
+  static Result<std::unique_ptr<Journal>> open(io::FileSystem& files, const std::string& path,
+                                               const JournalOptions& options = {});
   // As open(), but first makes a bare arena if the path is missing or an empty directory.
-  VARVE_NODISCARD static Result<std::unique_ptr<Journal>> open_or_create(
-      io::FileSystem& files, const std::string& path, const JournalOptions& options = {});
+  static Result<std::unique_ptr<Journal>> open_or_create(io::FileSystem& files,
+                                                         const std::string& path,
+                                                         const JournalOptions& options = {});
   ~Journal();
   Journal(const Journal&) = delete;
   Journal& operator=(const Journal&) = delete;
 
   // Appends one payload of 1..52'428'800 bytes (else invalid_argument, payload-size) as a frame.
-  VARVE_NODISCARD Result<Appended> append(std::span<const std::byte> payload);
+  Result<Appended> append(std::span<const std::byte> payload);
   // Appends several with one write and, if `durable`, one sync. They follow each other. A batch is
   // not atomic: a reader may see its first records only, and so may the next open after a crash.
-  VARVE_NODISCARD Result<void> append_all(std::span<const std::span<const std::byte>> payloads,
-                                          bool durable);
+  Result<void> append_all(std::span<const std::span<const std::byte>> payloads, bool durable);
   // The same, returning the position of each record.
-  VARVE_NODISCARD Result<std::vector<Position>> append_all(
-      std::span<const std::span<const std::byte>> payloads, Durability durability);
+  Result<std::vector<Position>> append_all(std::span<const std::span<const std::byte>> payloads,
+                                           Durability durability);
   // The same, returning the number of the first record.
   [[nodiscard]] Result<std::uint64_t> append_numbered(
       std::span<const std::span<const std::byte>> payloads, Durability durability);
   // Writes what waits in memory (JournalOptions::buffer_bytes), without making it durable.
-  VARVE_NODISCARD Result<void> flush();
+  Result<void> flush();
   // Makes all that was appended durable.
-  VARVE_NODISCARD Result<void> sync();
+  Result<void> sync();
   // Syncs and releases the store. The destructor writes what waits, as far as it can, and releases
   // the store without syncing.
-  VARVE_NODISCARD Result<void> close();
+  Result<void> close();
 
   JournalEnd end() const;
   // The first call that needs numbers counts the segments whose counts are not stored yet.
@@ -231,17 +229,17 @@ class Journal {
 
   // Replaces the log by one that holds the live state only (section 13), while other threads go on
   // appending; they wait for the last batch alone. One at a time.
-  VARVE_NODISCARD Result<CompactionReport> compact(LiveStateSource& source);
+  Result<CompactionReport> compact(LiveStateSource& source);
   // The same with the state of the store's transactions, which the journal folds itself and writes
   // in the store's payload form. Refuses mutations that it cannot interpret, and encrypted stores
   // without a master key. Both forms refuse a generation that contains files other than its log.
-  VARVE_NODISCARD Result<CompactionReport> compact(const ChunkText& chunk_text = {});
+  Result<CompactionReport> compact(const ChunkText& chunk_text = {});
 
   // Drops all records before `position`, atomically, while other threads keep appending. The others
   // move to a new generation, so their positions change; see JournalOptions::segment_bytes for the
   // cost. Returns the new position of what was at `position`. Drops, truncations and restarts wait
   // for each other. A bare arena drops as with JournalOptions::lazy_drop if the disk is too full.
-  VARVE_NODISCARD Result<Position> drop_before(Position position);
+  Result<Position> drop_before(Position position);
   // The same by number; does nothing if no record is that old. ErrorCode::invalid_argument
   // (number-ahead) if `number` is greater than numbers().end.
   [[nodiscard]] Result<void> drop_before_number(std::uint64_t number);

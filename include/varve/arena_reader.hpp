@@ -40,21 +40,19 @@ struct ReaderOptions {
 // for one that is not at a record. ErrorCode::damaged: the record is corrupt.
 class LogReader {
  public:
-  VARVE_NODISCARD static Result<std::unique_ptr<LogReader>> open(io::FileSystem& files,
-                                                                 const std::string& path,
-                                                                 const ReaderOptions& options = {});
+  static Result<std::unique_ptr<LogReader>> open(io::FileSystem& files, const std::string& path,
+                                                 const ReaderOptions& options = {});
   ~LogReader();
   LogReader(const LogReader&) = delete;
   LogReader& operator=(const LogReader&) = delete;
 
   // The start of the live generation.
-  VARVE_NODISCARD Result<Position> first();
+  Result<Position> first();
   // The record at `position`, without a scan: normally one read call.
-  VARVE_NODISCARD Result<Record> read(Position position);
+  Result<Record> read(Position position);
   // The record at `position`, or the following one if that is the end of a segment. At the end of
   // the log, or at a torn last record, polls for up to `wait` and then returns nullopt.
-  VARVE_NODISCARD Result<std::optional<Record>> next(Position position,
-                                                     std::chrono::milliseconds wait = {});
+  Result<std::optional<Record>> next(Position position, std::chrono::milliseconds wait = {});
 
   // The number of the oldest record, or of the next one if the log is empty.
   [[nodiscard]] Result<std::uint64_t> first_number();

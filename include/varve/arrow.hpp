@@ -23,9 +23,7 @@ namespace varve {
 // come. A scan that fails gives its rows so far, then EIO and its error as get_last_error().
 // `request.mapper` is not called. Fails if the request names an unknown column; `out` is untouched
 // then.
-VARVE_NODISCARD Result<void> export_arrow_stream(std::shared_ptr<StoreView> view,
-                                                 ScanRequest request,
-                                                 std::shared_ptr<FindingSink> findings,
-                                                 ArrowArrayStream* out);
+Result<void> export_arrow_stream(std::shared_ptr<StoreView> view, ScanRequest request,
+                                 std::shared_ptr<FindingSink> findings, ArrowArrayStream* out);
 
 }  // namespace varve

@@ -62,31 +62,27 @@ class File {
   virtual const std::string& path() const = 0;
 
   // Reads up to buffer.size() bytes at `offset`; fewer only at the end of the file.
-  VARVE_NODISCARD virtual Result<std::size_t> read_at(std::span<std::byte> buffer,
-                                                      std::uint64_t offset) const = 0;
+  virtual Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset) const = 0;
   // Writes all bytes with as few calls as the system takes; a short write is an error.
-  VARVE_NODISCARD virtual Result<void> write_at(std::span<const std::byte> bytes,
-                                                std::uint64_t offset) = 0;
-  VARVE_NODISCARD virtual Result<void> truncate(std::uint64_t size_bytes) = 0;
+  virtual Result<void> write_at(std::span<const std::byte> bytes, std::uint64_t offset) = 0;
+  virtual Result<void> truncate(std::uint64_t size_bytes) = 0;
   // Reserves space for [offset, offset+length); grows the file if it ends before. Without
   // fallocate, the file is extended with written zeros and existing holes stay unreserved.
-  VARVE_NODISCARD virtual Result<void> allocate(std::uint64_t offset, std::uint64_t length) = 0;
+  virtual Result<void> allocate(std::uint64_t offset, std::uint64_t length) = 0;
   // Frees the space below a range; it then reads as zeros. ENOTSUP where the system cannot.
-  VARVE_NODISCARD virtual Result<void> punch_hole(std::uint64_t offset, std::uint64_t length) = 0;
+  virtual Result<void> punch_hole(std::uint64_t offset, std::uint64_t length) = 0;
   // The first offset >= `offset` that may hold data (a hole before it reads as zeros); nullopt if
   // there is none up to the end. Where holes cannot be asked for, returns `offset`.
-  VARVE_NODISCARD virtual Result<std::optional<std::uint64_t>> next_data(
-      std::uint64_t offset) const = 0;
+  virtual Result<std::optional<std::uint64_t>> next_data(std::uint64_t offset) const = 0;
   // The first offset >= `offset` where a hole begins; the file's end counts as a hole.
-  VARVE_NODISCARD virtual Result<std::uint64_t> next_hole(std::uint64_t offset) const = 0;
-  VARVE_NODISCARD virtual Result<void> sync() = 0;  // fsync: data and metadata
-  VARVE_NODISCARD virtual Result<void>
-  data_sync() = 0;  // fdatasync: data and the length needed to read it
-  VARVE_NODISCARD virtual Result<FileIdentity> identity() const = 0;
+  virtual Result<std::uint64_t> next_hole(std::uint64_t offset) const = 0;
+  virtual Result<void> sync() = 0;       // fsync: data and metadata
+  virtual Result<void> data_sync() = 0;  // fdatasync: data and the length needed to read it
+  virtual Result<FileIdentity> identity() const = 0;
   // Takes flock without waiting; ErrorCode::locked if another open description holds it. The lock
   // stays with this process: in a forked child, a file that was ever locked is closed.
-  VARVE_NODISCARD virtual Result<void> lock(LockKind kind) = 0;
-  VARVE_NODISCARD virtual Result<void> unlock() = 0;
+  virtual Result<void> lock(LockKind kind) = 0;
+  virtual Result<void> unlock() = 0;
   // Whether another open description holds flock exclusively, found out without taking it. False
   // where the system cannot tell: good for a warning, not for a decision.
   virtual bool locked_elsewhere() const { return false; }
@@ -96,12 +92,10 @@ class File {
   // Reserves space for [offset, offset+length) without changing the file's size or content. A
   // failure (ENOSPC, EDQUOT) does not poison the handle. Without fallocate this only compares
   // `length` with the free space, so a later write can still fail.
-  VARVE_NODISCARD virtual Result<void> reserve(std::uint64_t /*offset*/, std::uint64_t /*length*/) {
-    return {};
-  }
+  virtual Result<void> reserve(std::uint64_t /*offset*/, std::uint64_t /*length*/) { return {}; }
   // Whether the path that this file was opened by still leads to it: false once the file or a
   // directory above it was deleted, renamed or replaced. Costs one stat call.
-  VARVE_NODISCARD virtual Result<bool> is_at_path() const { return true; }
+  virtual Result<bool> is_at_path() const { return true; }
 };
 
 // An open directory. `name` arguments are single components: no '/', not "", ".", "..".
@@ -111,35 +105,30 @@ class Directory {
   virtual const std::string& path() const = 0;
 
   // All entries, with their identities (lstat: links are not followed), in no particular order.
-  VARVE_NODISCARD virtual Result<std::vector<DirectoryEntry>> list() const = 0;
-  VARVE_NODISCARD virtual Result<FileIdentity> identity() const = 0;
-  VARVE_NODISCARD virtual Result<FileIdentity> identity_of(std::string_view name) const = 0;
+  virtual Result<std::vector<DirectoryEntry>> list() const = 0;
+  virtual Result<FileIdentity> identity() const = 0;
+  virtual Result<FileIdentity> identity_of(std::string_view name) const = 0;
   // Regular files only: anything else is ErrorCode::invalid_argument with reason "file_type".
-  VARVE_NODISCARD virtual Result<std::unique_ptr<File>> open_file(std::string_view name,
-                                                                  OpenMode mode) const = 0;
-  VARVE_NODISCARD virtual Result<std::unique_ptr<Directory>> open_directory(
-      std::string_view name) const = 0;
-  VARVE_NODISCARD virtual Result<void> make_directory(std::string_view name,
-                                                      std::uint32_t mode) = 0;
+  virtual Result<std::unique_ptr<File>> open_file(std::string_view name, OpenMode mode) const = 0;
+  virtual Result<std::unique_ptr<Directory>> open_directory(std::string_view name) const = 0;
+  virtual Result<void> make_directory(std::string_view name, std::uint32_t mode) = 0;
   // Renames within or across directories of one file system.
-  VARVE_NODISCARD virtual Result<void> rename(std::string_view from, Directory& to_directory,
-                                              std::string_view to) = 0;
+  virtual Result<void> rename(std::string_view from, Directory& to_directory,
+                              std::string_view to) = 0;
   // As rename, but fails with EEXIST if the target exists. Without RENAME_NOREPLACE a file is
   // linked and then unlinked, so a crash can leave it under both names.
-  VARVE_NODISCARD virtual Result<void> rename_no_replace(std::string_view from,
-                                                         Directory& to_directory,
-                                                         std::string_view to) = 0;
-  VARVE_NODISCARD virtual Result<void> remove_file(std::string_view name) = 0;
-  VARVE_NODISCARD virtual Result<void> remove_directory(std::string_view name) = 0;
-  VARVE_NODISCARD virtual Result<void> sync() = 0;
+  virtual Result<void> rename_no_replace(std::string_view from, Directory& to_directory,
+                                         std::string_view to) = 0;
+  virtual Result<void> remove_file(std::string_view name) = 0;
+  virtual Result<void> remove_directory(std::string_view name) = 0;
+  virtual Result<void> sync() = 0;
   // As rename_no_replace within this directory, for a caller whose lock stops others from creating
   // `to`. Never makes a hard link, so a crash leaves exactly one of the two names.
-  VARVE_NODISCARD virtual Result<void> rename_under_lock(std::string_view from,
-                                                         std::string_view to) {
+  virtual Result<void> rename_under_lock(std::string_view from, std::string_view to) {
     return rename_no_replace(from, *this, to);
   }
   // Atomically swaps two entries of this directory. ENOTSUP where the file system cannot.
-  VARVE_NODISCARD virtual Result<void> exchange(std::string_view name, std::string_view other);
+  virtual Result<void> exchange(std::string_view name, std::string_view other);
 };
 
 // A file system. Thread-safe.
@@ -147,15 +136,12 @@ class FileSystem {
  public:
   virtual ~FileSystem() = default;
   // Follows links in `path`, as a user who typed it expects.
-  VARVE_NODISCARD virtual Result<FileIdentity> identity_of(const std::string& path) = 0;
-  VARVE_NODISCARD virtual Result<std::unique_ptr<Directory>> open_directory(
-      const std::string& path) = 0;
-  VARVE_NODISCARD virtual Result<std::unique_ptr<File>> open_file(const std::string& path,
-                                                                  OpenMode mode) = 0;
+  virtual Result<FileIdentity> identity_of(const std::string& path) = 0;
+  virtual Result<std::unique_ptr<Directory>> open_directory(const std::string& path) = 0;
+  virtual Result<std::unique_ptr<File>> open_file(const std::string& path, OpenMode mode) = 0;
   // Makes the missing components of `path` (mode 0700), syncing the parent of each one made,
   // outermost first, and opens it.
-  VARVE_NODISCARD virtual Result<std::unique_ptr<Directory>> make_directories(
-      const std::string& path) = 0;
+  virtual Result<std::unique_ptr<Directory>> make_directories(const std::string& path) = 0;
   // A file system in which relative paths keep the meaning that they have now, whatever the working
   // directory becomes. It lives as long as this one. A handle that opens paths later keeps it.
   virtual FileSystem& anchored() { return *this; }

@@ -40,15 +40,14 @@ class Writer {
  public:
   // Makes a new store with one empty active segment: a file if the name ends with ".jss", else a
   // directory (which may exist, if it holds no segment). EEXIST if there is something already.
-  VARVE_NODISCARD static Result<void> create(io::FileSystem& files, const std::string& path);
+  static Result<void> create(io::FileSystem& files, const std::string& path);
 
   // Opens for appending: recovers the active segment, or begins the next one if the last is
   // sealed. ErrorCode::damaged if committed bytes are hurt, ErrorCode::locked if another writer has
   // it, ErrorCode::invalid_argument with reason "SegmentSealed" for a single sealed file, or
   // "archive-member" for the file of a segment that has others beside it.
-  VARVE_NODISCARD static Result<std::unique_ptr<Writer>> open(io::FileSystem& files,
-                                                              const std::string& path,
-                                                              const WriterOptions& options = {});
+  static Result<std::unique_ptr<Writer>> open(io::FileSystem& files, const std::string& path,
+                                              const WriterOptions& options = {});
   ~Writer();
   Writer(const Writer&) = delete;
   Writer& operator=(const Writer&) = delete;
@@ -56,16 +55,16 @@ class Writer {
   // Takes a row, which is copied. With seq 0 it gets the next number, else its own, which must be
   // above all before. Gives the row's number. A row that the format cannot hold (reasons
   // "FieldTooLong", "InvalidKind", "seq") is refused and leaves the writer as it was.
-  VARVE_NODISCARD Result<std::uint64_t> append(const Event& event);
+  Result<std::uint64_t> append(const Event& event);
   // Hands all rows to the system: they survive the process, not the machine.
-  VARVE_NODISCARD Result<void> flush();
+  Result<void> flush();
   // Makes all rows durable: one write, one sync.
-  VARVE_NODISCARD Result<void> sync();
+  Result<void> sync();
   // Syncs, then seals the active segment. A directory goes on with the next one; an active segment
   // without rows is left as it is there. Gives the name of the sealed file, if there is one.
-  VARVE_NODISCARD Result<std::optional<std::string>> seal();
+  Result<std::optional<std::string>> seal();
   // Syncs and closes. The destructor closes without writing what is pending.
-  VARVE_NODISCARD Result<void> close();
+  Result<void> close();
 
   // The number that the next row gets.
   std::uint64_t next_seq() const;

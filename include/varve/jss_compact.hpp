@@ -61,8 +61,8 @@ struct CompactionReport {
 // Errors: damaged if a segment does not open with full checks, a block does not decode, or the
 // segments do not ascend (nothing is rewritten from there on); locked if another rewriter is at
 // work, or a Jetstream server is running on the archive.
-VARVE_NODISCARD Result<CompactionReport> compact(io::FileSystem& files, const std::string& path,
-                                                 const CompactionOptions& options = {});
+Result<CompactionReport> compact(io::FileSystem& files, const std::string& path,
+                                 const CompactionOptions& options = {});
 
 struct IndexedAtPatch {
   std::uint64_t seq = 0;
@@ -79,8 +79,7 @@ struct PatchReport {
 // Sets indexed_at of the rows with these seqs, which ascend (else invalid_argument). Nothing else
 // changes: blocks without a changed row keep their bytes, the sections behind the block index too.
 // Rows of the active segment count as missing. Errors as of compact().
-VARVE_NODISCARD Result<PatchReport> patch_indexed_at(io::FileSystem& files, const std::string& path,
-                                                     std::span<const IndexedAtPatch> patches,
-                                                     unsigned threads = 0);
+Result<PatchReport> patch_indexed_at(io::FileSystem& files, const std::string& path,
+                                     std::span<const IndexedAtPatch> patches, unsigned threads = 0);
 
 }  // namespace varve::jss

@@ -26,7 +26,7 @@ struct SnapshotRequest {
 
   // Reads a request body. No bytes at all count as {}; keys that are not the protocol's are
   // ignored. ErrorCode::invalid_argument, reason "InvalidRequest", for what is no such object.
-  VARVE_NODISCARD static Result<SnapshotRequest> parse(std::string_view body);
+  static Result<SnapshotRequest> parse(std::string_view body);
 };
 
 // What the operator of a server sets.
@@ -67,21 +67,19 @@ struct SnapshotPlan {
 class SnapshotPlanner {
  public:
   // `path`: a directory of segments, or one segment file.
-  VARVE_NODISCARD static Result<SnapshotPlanner> open(io::FileSystem& files,
-                                                      const std::string& path);
+  static Result<SnapshotPlanner> open(io::FileSystem& files, const std::string& path);
   SnapshotPlanner(SnapshotPlanner&&) noexcept;
   SnapshotPlanner& operator=(SnapshotPlanner&&) noexcept;
   ~SnapshotPlanner();
 
   // Looks at the archive anew, for segments that were sealed or rewritten since; what is known of
   // the others stays. Errors: as open(); the planner then is as it was.
-  VARVE_NODISCARD Result<void> refresh();
+  Result<void> refresh();
 
   // One page of the plan. It may name too much, never too little. Errors: invalid_argument,
   // "InvalidRequest", for a request that breaks a rule; damaged for a segment that opening refuses,
   // and where the segments do not ascend in seq, since neither could be planned around.
-  VARVE_NODISCARD Result<SnapshotPlan> plan(const SnapshotRequest& request,
-                                            const SnapshotLimits& limits = {});
+  Result<SnapshotPlan> plan(const SnapshotRequest& request, const SnapshotLimits& limits = {});
 
  private:
   struct Impl;

@@ -75,8 +75,7 @@ inline constexpr Layout layout_of<SmallVector<T>> = Layout::small;
 template <class T>
 struct LeafCodec {
   using Merged = T;
-  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t,
-                                            const T& value) {
+  static Result<void> merge(Output& out, Former& old, std::uint32_t, const T& value) {
     T passed{};
     Codec<T>::decode(old, passed);
     return Codec<T>::encode(out, value);
@@ -101,7 +100,7 @@ struct Codec<T> : LeafCodec<T> {
     }
     return type;
   }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
+  static Result<void> encode(Output& out, const T& value) {
     if constexpr (has_varint) {
       if (out.packed) {
         const auto number = static_cast<std::uint64_t>(value);
@@ -144,7 +143,7 @@ struct Codec<T> : LeafCodec<T> {
     std::ranges::transform(std::get<2>(listed), numbers.begin(), number_of);
     return Descriptors::enum_of(std::get<0>(listed), size, std::get<1>(listed), numbers);
   }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
+  static Result<void> encode(Output& out, const T& value) {
     if (std::ranges::count(std::get<2>(listed), value) == 0 && !is_lenient(out.heap)) {
       return unlisted_enumerator(std::get<0>(listed), std::to_string(+std::to_underlying(value)));
     }
@@ -175,9 +174,7 @@ struct Codec<T> {
     character.primitive = Primitive::character;
     return all.container_of(all.add(std::move(character)), layout);
   }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
-    return put_utf8(out, layout, value);
-  }
+  static Result<void> encode(Output& out, const T& value) { return put_utf8(out, layout, value); }
   static bool decode(Input& in, T& value) {
     value.assign(text_of(take_content(in, layout)));
     return true;
@@ -185,8 +182,7 @@ struct Codec<T> {
   static bool same(Former& old, const T& value) {
     return same_content(old, layout, std::as_bytes(std::span(value)));
   }
-  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t,
-                                            const T& value) {
+  static Result<void> merge(Output& out, Former& old, std::uint32_t, const T& value) {
     return merge_utf8(out, old, layout, value);
   }
 };
@@ -227,7 +223,7 @@ struct Codec<V> {
     }
     return all.container_of(all.index_of<T>(), layout);
   }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const V& value) {
+  static Result<void> encode(Output& out, const V& value) {
     if constexpr (is_raw()) {
       return put_content(out, layout, raw_bytes(value));
     } else {
@@ -283,8 +279,8 @@ struct Codec<V> {
       return inner.at == inner.end;
     }
   }
-  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old,
-                                            [[maybe_unused]] std::uint32_t type, const V& value) {
+  static Result<void> merge(Output& out, Former& old, [[maybe_unused]] std::uint32_t type,
+                            const V& value) {
     const Items& all = value;
     if constexpr (is_raw()) {
       return merge_content(out, old, layout, raw_bytes(value), sizeof(T));
@@ -330,7 +326,7 @@ struct FieldList<std::tuple<F&...>> {
   static std::array<std::uint32_t, sizeof...(F)> indices([[maybe_unused]] Descriptors& all) {
     return {all.index_of<F>()...};
   }
-  VARVE_NODISCARD static Result<void> encode([[maybe_unused]] Output& out, const F&... fields) {
+  static Result<void> encode([[maybe_unused]] Output& out, const F&... fields) {
     Result<void> done;
     (void)(succeeded(Codec<F>::encode(out, fields), done) && ...);
     return done;
@@ -341,8 +337,8 @@ struct FieldList<std::tuple<F&...>> {
   static bool same([[maybe_unused]] Former& old, const F&... fields) {
     return (same_value<F>(old, fields) && ...);
   }
-  VARVE_NODISCARD static Result<void> merge(Output& out, [[maybe_unused]] Former& old,
-                                            std::uint32_t type, const F&... fields) {
+  static Result<void> merge(Output& out, [[maybe_unused]] Former& old, std::uint32_t type,
+                            const F&... fields) {
     [[maybe_unused]] const TypeField* field = type_at(out.heap, type).fields.data();
     Result<void> done;
     (void)(succeeded(merge_value<F>(out, old, field++->type, fields), done) && ...);
@@ -360,7 +356,7 @@ struct Codec<T> {
     check_struct<T>();
     return Descriptors::struct_of(struct_name_of<T>(), field_names_of<T>(), Fields::indices(all));
   }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
+  static Result<void> encode(Output& out, const T& value) {
     return std::apply([&](const auto&... fields) { return Fields::encode(out, fields...); },
                       detail::fields_of(value));
   }
@@ -372,8 +368,7 @@ struct Codec<T> {
     return std::apply([&](const auto&... fields) { return Fields::same(old, fields...); },
                       detail::fields_of(value));
   }
-  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
-                                            const T& value) {
+  static Result<void> merge(Output& out, Former& old, std::uint32_t type, const T& value) {
     return std::apply(
         [&](const auto&... fields) { return Fields::merge(out, old, type, fields...); },
         detail::fields_of(value));
@@ -402,7 +397,7 @@ struct Codec<T> {
   static constexpr bool fixed = Codec<Stored>::fixed;
   static constexpr std::size_t size = Codec<Stored>::size;
   static Type describe(Descriptors& all) { return Codec<Stored>::describe(all); }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
+  static Result<void> encode(Output& out, const T& value) {
     return Codec<Stored>::encode(out, StoredAs<T>::store(value));
   }
   static bool decode(Input& in, T& value) {
@@ -425,8 +420,7 @@ struct Codec<T> {
   static bool same(Former& old, const T& value) {
     return same_value<Stored>(old, StoredAs<T>::store(value));
   }
-  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
-                                            const T& value) {
+  static Result<void> merge(Output& out, Former& old, std::uint32_t type, const T& value) {
     return merge_value<Stored>(out, old, type, StoredAs<T>::store(value));
   }
 };

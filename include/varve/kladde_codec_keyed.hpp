@@ -66,7 +66,7 @@ decltype(auto) stored_key(const K& key) {
 template <class K>
 using StoredKey = std::remove_cvref_t<decltype(detail::stored_key(std::declval<const K&>()))>;
 template <class K>
-VARVE_NODISCARD Result<void> encode_key(Output& out, const void* key) {
+Result<void> encode_key(Output& out, const void* key) {
   return Codec<StoredKey<K>>::encode(out, detail::stored_key(*static_cast<const K*>(key)));
 }
 template <class K>
@@ -133,7 +133,7 @@ struct SlotsCodec {
     return all.container_of(all.add(Descriptors::struct_of("Slot", "live, key, value", types)),
                             Layout::slotted);
   }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const C& value) {
+  static Result<void> encode(Output& out, const C& value) {
     Entries entries{{encode_key<K>}, {encode_erased<V>}};
     [[maybe_unused]] const auto copies = collect(value, entries);
     return put_entries(out, entries);
@@ -167,8 +167,7 @@ struct SlotsCodec {
       return slots.at == slots.end;
     }
   }
-  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
-                                            const C& value) {
+  static Result<void> merge(Output& out, Former& old, std::uint32_t type, const C& value) {
     Entries entries{{encode_key<K>, same_key<K>}, operations_of<V>()};
     entries.is_ordered = !k_is_hashed;
     [[maybe_unused]] const auto copies = collect(value, entries);

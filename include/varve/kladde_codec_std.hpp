@@ -16,7 +16,7 @@ struct TupleCodec {
   static Type describe(Descriptors& all) {
     return Descriptors::tuple_of("Tuple", Fields::indices(all));
   }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
+  static Result<void> encode(Output& out, const T& value) {
     return std::apply([&](const F&... fields) { return Fields::encode(out, fields...); }, value);
   }
   static bool decode(Input& in, T& value) {
@@ -25,8 +25,7 @@ struct TupleCodec {
   static bool same(Former& old, const T& value) {
     return std::apply([&](const F&... fields) { return Fields::same(old, fields...); }, value);
   }
-  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
-                                            const T& value) {
+  static Result<void> merge(Output& out, Former& old, std::uint32_t type, const T& value) {
     return std::apply([&](const F&... fields) { return Fields::merge(out, old, type, fields...); },
                       value);
   }
@@ -45,7 +44,7 @@ struct ArrayCodec {
   static Type describe(Descriptors& all) {
     return Descriptors::tuple_of("Array", std::vector<std::uint32_t>(N, all.index_of<T>()));
   }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const A& value) {
+  static Result<void> encode(Output& out, const A& value) {
     if constexpr (Scalar<T> && Merges<T> && N > 0) {
       if (!out.packed) {
         put_bytes(out, std::data(value), size);
@@ -63,8 +62,7 @@ struct ArrayCodec {
   static bool same(Former& old, const A& value) {
     return std::ranges::all_of(value, [&](const T& each) { return same_value<T>(old, each); });
   }
-  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
-                                            const A& value) {
+  static Result<void> merge(Output& out, Former& old, std::uint32_t type, const A& value) {
     if constexpr (Scalar<T> && Merges<T>) {
       if (!old.packed) {
         old.at += size;
@@ -90,14 +88,13 @@ struct ByteStringCodec {
   using Merged = T;
   static constexpr bool fixed = true;
   static constexpr std::size_t size = sizeof(Id);
-  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
+  static Result<void> encode(Output& out, const T& value) {
     return put_content(out, Layout::slotted, Codec<T>::bytes_of(value));
   }
   static bool same(Former& old, const T& value) {
     return same_content(old, Layout::slotted, Codec<T>::bytes_of(value));
   }
-  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t,
-                                            const T& value) {
+  static Result<void> merge(Output& out, Former& old, std::uint32_t, const T& value) {
     return merge_content(out, old, Layout::slotted, Codec<T>::bytes_of(value), 1);
   }
 };
@@ -146,7 +143,7 @@ struct Codec<T> : LeafCodec<T> {
     return Descriptors::time_of(!is_instance<T, std::chrono::duration>, T::period::num,
                                 T::period::den, all.index_of<Count>());
   }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
+  static Result<void> encode(Output& out, const T& value) {
     return Codec<Count>::encode(out, std::bit_cast<Count>(value));
   }
   static bool decode(Input& in, T& value) {
@@ -165,7 +162,7 @@ struct Codec<std::monostate> : LeafCodec<std::monostate> {
   static constexpr bool fixed = true;
   static constexpr std::size_t size = 0;
   static Type describe(Descriptors&) { return Descriptors::struct_of("monostate", "", {}); }
-  VARVE_NODISCARD static Result<void> encode(Output&, const std::monostate&) { return {}; }
+  static Result<void> encode(Output&, const std::monostate&) { return {}; }
   static bool decode(Input&, std::monostate&) { return true; }
   static bool same(Former&, const std::monostate&) { return true; }
 };
@@ -177,8 +174,7 @@ struct UnionCodec {
   static constexpr bool fixed = (Codec<Payload>::fixed && ...);
   static constexpr std::size_t size = Width + std::max({Codec<Payload>::size...});
   template <class EncodePayload>
-  VARVE_NODISCARD static Result<void> encode_variant(Output& out, std::size_t index,
-                                                     EncodePayload payload) {
+  static Result<void> encode_variant(Output& out, std::size_t index, EncodePayload payload) {
     const std::size_t begin = out.bytes.size();
     put_number(out, index, Width);
     VARVE_TRY(payload());
@@ -196,9 +192,8 @@ struct UnionCodec {
   }
   // `payload` gets the struct of the variant's fields. It runs only if the variant stays the same.
   template <class MergePayload>
-  VARVE_NODISCARD static Result<void> merge_variant(Output& out, Former& old, std::uint32_t type,
-                                                    std::size_t index, Encoder value,
-                                                    MergePayload payload) {
+  static Result<void> merge_variant(Output& out, Former& old, std::uint32_t type, std::size_t index,
+                                    Encoder value, MergePayload payload) {
     const std::byte* const begin = old.at;
     if (take_number(old, Width) != index) {
       old.at = begin;
@@ -220,7 +215,7 @@ template <class T>
 struct Codec<std::optional<T>> : UnionCodec<1, T> {
   using Merged = std::optional<T>;
   static Type describe(Descriptors& all) { return Descriptors::option_of(all.index_of<T>()); }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const std::optional<T>& value) {
+  static Result<void> encode(Output& out, const std::optional<T>& value) {
     return Codec::encode_variant(
         out, value ? 1 : 0, [&] { return value ? Codec<T>::encode(out, *value) : Result<void>(); });
   }
@@ -235,8 +230,8 @@ struct Codec<std::optional<T>> : UnionCodec<1, T> {
       return value ? index == 1 && same_value<T>(old, *value) : index == 0;
     });
   }
-  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
-                                            const std::optional<T>& value) {
+  static Result<void> merge(Output& out, Former& old, std::uint32_t type,
+                            const std::optional<T>& value) {
     const auto payload = [&](std::uint32_t fields) -> Result<void> {
       if (!value) {
         return {};
@@ -262,7 +257,7 @@ struct Codec<P> : UnionCodec<1, Id> {
                   "the target of a std::unique_ptr cannot contain small strings or vectors");
     return all.box_of(all.index_of<T>());
   }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const P& value) {
+  static Result<void> encode(Output& out, const P& value) {
     return Codec::encode_variant(out, value ? 1 : 0, [&]() -> Result<void> {
       if (!value) {
         return {};
@@ -292,8 +287,7 @@ struct Codec<P> : UnionCodec<1, Id> {
       return inner.at != inner.end && same_value<T>(inner, *value);
     });
   }
-  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
-                                            const P& value) {
+  static Result<void> merge(Output& out, Former& old, std::uint32_t type, const P& value) {
     const auto payload = [&](std::uint32_t fields) -> Result<void> {
       if (!value) {
         return {};
@@ -384,7 +378,7 @@ struct Codec<std::variant<A...>> : UnionCodec<4, A...> {
     }
     return Descriptors::union_of("Variant", 4, variants);
   }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const std::variant<A...>& value) {
+  static Result<void> encode(Output& out, const std::variant<A...>& value) {
     const auto payload = [&]<class T>(const T& chosen) { return Codec<T>::encode(out, chosen); };
     return Codec::encode_variant(out, value.index(), [&] { return std::visit(payload, value); });
   }
@@ -399,8 +393,8 @@ struct Codec<std::variant<A...>> : UnionCodec<4, A...> {
       return index == value.index() && std::visit(payload, value);
     });
   }
-  VARVE_NODISCARD static Result<void> merge(Output& out, Former& old, std::uint32_t type,
-                                            const std::variant<A...>& value) {
+  static Result<void> merge(Output& out, Former& old, std::uint32_t type,
+                            const std::variant<A...>& value) {
     const auto payload = [&](std::uint32_t fields) {
       return std::visit(
           [&]<class T>(const T& chosen) {

@@ -44,7 +44,7 @@ inline constexpr bool is_array<std::array<T, N>> = true;
 std::unexpected<Error> no_default_constructor(std::string_view name);
 
 template <Struct T>
-VARVE_NODISCARD Result<void> with_fields_of(const void* value, const UseFields& use) {
+Result<void> with_fields_of(const void* value, const UseFields& use) {
   if (value != nullptr) {
     return std::apply(
         [&](const auto&... fields) {
@@ -63,7 +63,7 @@ VARVE_NODISCARD Result<void> with_fields_of(const void* value, const UseFields& 
 // The same for a tuple, a pair or an array. These get no new fields, and only pass on the defaults
 // that an enclosing struct gives their elements.
 template <class T>
-VARVE_NODISCARD Result<void> with_elements_of(const void* value, const UseFields& use) {
+Result<void> with_elements_of(const void* value, const UseFields& use) {
   std::vector<Encoder> elements;
   if (const T* const all = static_cast<const T*>(value)) {
     if constexpr (is_array<T>) {
@@ -80,7 +80,7 @@ VARVE_NODISCARD Result<void> with_elements_of(const void* value, const UseFields
 // The same for a type that is stored as a struct, a tuple or an array. Its defaults are what a
 // default-constructed T is stored as.
 template <Converted T, WithFields WithStored>
-VARVE_NODISCARD Result<void> with_stored_form_of(const void* value, const UseFields& use) {
+Result<void> with_stored_form_of(const void* value, const UseFields& use) {
   const auto with = [&](const T& original) {
     const StoredType<T>& stored = StoredAs<T>::store(original);
     return WithStored(std::addressof(stored), use);

@@ -33,11 +33,11 @@ struct HeapDeleter {
 using HeapPointer = std::unique_ptr<Heap, HeapDeleter>;
 // `if_missing` opens a file that exists, or that another process creates first.
 enum class Creation : std::uint8_t { exclusive, if_missing };
-VARVE_NODISCARD Result<HeapPointer> create_heap(io::FileSystem& files, const std::string& path,
-                                                const TypeTable& table, Encoder initial,
-                                                Creation creation, const StoreOptions& options);
-VARVE_NODISCARD Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
-                                              const TypeTable& table, const StoreOptions& options);
+Result<HeapPointer> create_heap(io::FileSystem& files, const std::string& path,
+                                const TypeTable& table, Encoder initial, Creation creation,
+                                const StoreOptions& options);
+Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
+                              const TypeTable& table, const StoreOptions& options);
 // Reads the value at `root`, converts it, and passes the result to `store`.
 using StoreValue = std::function<Result<void>(Encoder)>;
 using Conversion = std::function<Result<void>(const Location& root, const StoreValue& store)>;
@@ -56,23 +56,22 @@ struct History {
   std::vector<DeclaredType> types;
   std::vector<Conversion> steps;  // from each type to the next
 };
-VARVE_NODISCARD Result<HeapPointer> open_evolving_heap(io::FileSystem& files,
-                                                       const std::string& path,
-                                                       const History& history, Encoder initial,
-                                                       const StoreOptions& options);
-VARVE_NODISCARD Result<HeapPointer> open_versioned_heap(io::FileSystem& files,
-                                                        const std::string& path,
-                                                        const History& history, Encoder initial,
-                                                        const StoreOptions& options);
-VARVE_NODISCARD Result<HeapPointer> open_migrated_heap(
-    io::FileSystem& files, const std::string& path, const TypeTable& old, const TypeTable& table,
-    const Conversion& convert, const Conversion& identity, const StoreOptions& options);
-VARVE_NODISCARD Result<void> close_heap(Heap& heap);
-VARVE_NODISCARD Result<void> purge_heap(Heap& heap);
-VARVE_NODISCARD Result<bool> refresh_heap(Heap& heap);
+Result<HeapPointer> open_evolving_heap(io::FileSystem& files, const std::string& path,
+                                       const History& history, Encoder initial,
+                                       const StoreOptions& options);
+Result<HeapPointer> open_versioned_heap(io::FileSystem& files, const std::string& path,
+                                        const History& history, Encoder initial,
+                                        const StoreOptions& options);
+Result<HeapPointer> open_migrated_heap(io::FileSystem& files, const std::string& path,
+                                       const TypeTable& old, const TypeTable& table,
+                                       const Conversion& convert, const Conversion& identity,
+                                       const StoreOptions& options);
+Result<void> close_heap(Heap& heap);
+Result<void> purge_heap(Heap& heap);
+Result<bool> refresh_heap(Heap& heap);
 Location root_of(Heap& heap);
 // Fails inside a transaction.
-VARVE_NODISCARD Result<Store*> idle_store(Heap& heap);
+Result<Store*> idle_store(Heap& heap);
 
 // A transaction, or a savepoint within one. Rolls back unless commit() succeeds.
 class Scope {
@@ -81,7 +80,7 @@ class Scope {
   ~Scope();
   Scope(const Scope&) = delete;
   Scope& operator=(const Scope&) = delete;
-  VARVE_NODISCARD Result<void> commit();
+  Result<void> commit();
 
  private:
   Heap& heap_;
@@ -131,9 +130,8 @@ template <class T>
 class Document {
  public:
   // The file appears with its type and root, or not at all. EEXIST if the path exists.
-  VARVE_NODISCARD static Result<Document> create(io::FileSystem& files, const std::string& path,
-                                                 const T& initial = {},
-                                                 const StoreOptions& options = {}) {
+  static Result<Document> create(io::FileSystem& files, const std::string& path,
+                                 const T& initial = {}, const StoreOptions& options = {}) {
     VARVE_ASSIGN(detail::HeapPointer heap,
                  detail::create_heap(files, path, types(), detail::encoder_of(initial),
                                      detail::Creation::exclusive, options));
@@ -143,16 +141,14 @@ class Document {
   // another type, and names the difference; ErrorCode::damaged if its value is invalid;
   // ErrorCode::limit if it is larger than `options.max_memory_bytes`. With `options.read_only` it
   // is a snapshot, and mutations fail. It ignores the file's version.
-  VARVE_NODISCARD static Result<Document> open(io::FileSystem& files, const std::string& path,
-                                               const StoreOptions& options = {}) {
+  static Result<Document> open(io::FileSystem& files, const std::string& path,
+                               const StoreOptions& options = {}) {
     VARVE_ASSIGN(detail::HeapPointer heap, detail::open_heap(files, path, types(), options));
     return Document(std::move(heap));
   }
   // Of several processes that call it at once, one gets the file and the others ErrorCode::locked.
-  VARVE_NODISCARD static Result<Document> open_or_create(io::FileSystem& files,
-                                                         const std::string& path,
-                                                         const T& initial = {},
-                                                         const StoreOptions& options = {}) {
+  static Result<Document> open_or_create(io::FileSystem& files, const std::string& path,
+                                         const T& initial = {}, const StoreOptions& options = {}) {
     VARVE_ASSIGN(detail::HeapPointer heap,
                  detail::create_heap(files, path, types(), detail::encoder_of(initial),
                                      detail::Creation::if_missing, options));
@@ -169,10 +165,8 @@ class Document {
   // The file is replaced atomically, as by migrate(). Unless a step runs or a field is removed, the
   // earlier file stays as ".NAME.earlier", for rolling the program back. With `options.read_only`,
   // the value is converted in memory instead, now and by each refresh().
-  VARVE_NODISCARD static Result<Document> open_evolving(io::FileSystem& files,
-                                                        const std::string& path,
-                                                        const T& initial = {},
-                                                        const StoreOptions& options = {}) {
+  static Result<Document> open_evolving(io::FileSystem& files, const std::string& path,
+                                        const T& initial = {}, const StoreOptions& options = {}) {
     return open_evolving(files, path, Migrations<T>(), initial, options);
   }
   // The same with numbered steps. The file is matched by name only to the type of its own version,
@@ -180,11 +174,9 @@ class Document {
   // without a version that could have several fails with "ambiguous-version". A read-only document
   // keeps the steps' functions for refresh(), so what they refer to must outlive it.
   template <std::same_as<Migrations<T>> Versions>  // so that braces are never taken for versions
-  VARVE_NODISCARD static Result<Document> open_evolving(io::FileSystem& files,
-                                                        const std::string& path,
-                                                        const Versions& versions,
-                                                        const T& initial = {},
-                                                        const StoreOptions& options = {}) {
+  static Result<Document> open_evolving(io::FileSystem& files, const std::string& path,
+                                        const Versions& versions, const T& initial = {},
+                                        const StoreOptions& options = {}) {
     VARVE_ASSIGN(detail::HeapPointer heap,
                  detail::open_evolving_heap(files, path, versions.history_,
                                             detail::encoder_of(initial), options));
@@ -195,11 +187,9 @@ class Document {
   // file without a version gets the one that has its layout. Fails with ErrorCode::unsupported and
   // the reason "ambiguous-version" if several have it, "schema-mismatch" if none has, and
   // "unknown-version" if the file's version is not listed.
-  VARVE_NODISCARD static Result<Document> open_versioned(io::FileSystem& files,
-                                                         const std::string& path,
-                                                         const Migrations<T>& versions,
-                                                         const T& initial = {},
-                                                         const StoreOptions& options = {}) {
+  static Result<Document> open_versioned(io::FileSystem& files, const std::string& path,
+                                         const Migrations<T>& versions, const T& initial = {},
+                                         const StoreOptions& options = {}) {
     VARVE_ASSIGN(detail::HeapPointer heap,
                  detail::open_versioned_heap(files, path, versions.history_,
                                              detail::encoder_of(initial), options));
@@ -213,9 +203,8 @@ class Document {
   // layouts it only renames types, and refuses a due step that changes the value
   // ("ambiguous-version").
   template <class Old, std::invocable<Old> Convert>
-  VARVE_NODISCARD static Result<Document> migrate(io::FileSystem& files, const std::string& path,
-                                                  Convert convert,
-                                                  const StoreOptions& options = {}) {
+  static Result<Document> migrate(io::FileSystem& files, const std::string& path, Convert convert,
+                                  const StoreOptions& options = {}) {
     const auto step = detail::conversion_of<Old, T>(std::ref(convert));
     VARVE_ASSIGN(
         detail::HeapPointer heap,
@@ -225,40 +214,33 @@ class Document {
   }
 
   // The same calls for a file of the operating system.
-  VARVE_NODISCARD static Result<Document> create(const std::string& path, const T& initial = {},
-                                                 const StoreOptions& options = {}) {
+  static Result<Document> create(const std::string& path, const T& initial = {},
+                                 const StoreOptions& options = {}) {
     return create(io::posix_file_system(), path, initial, options);
   }
-  VARVE_NODISCARD static Result<Document> open(const std::string& path,
-                                               const StoreOptions& options = {}) {
+  static Result<Document> open(const std::string& path, const StoreOptions& options = {}) {
     return open(io::posix_file_system(), path, options);
   }
-  VARVE_NODISCARD static Result<Document> open_or_create(const std::string& path,
-                                                         const T& initial = {},
-                                                         const StoreOptions& options = {}) {
+  static Result<Document> open_or_create(const std::string& path, const T& initial = {},
+                                         const StoreOptions& options = {}) {
     return open_or_create(io::posix_file_system(), path, initial, options);
   }
-  VARVE_NODISCARD static Result<Document> open_evolving(const std::string& path,
-                                                        const T& initial = {},
-                                                        const StoreOptions& options = {}) {
+  static Result<Document> open_evolving(const std::string& path, const T& initial = {},
+                                        const StoreOptions& options = {}) {
     return open_evolving(io::posix_file_system(), path, initial, options);
   }
   template <std::same_as<Migrations<T>> Versions>
-  VARVE_NODISCARD static Result<Document> open_evolving(const std::string& path,
-                                                        const Versions& versions,
-                                                        const T& initial = {},
-                                                        const StoreOptions& options = {}) {
+  static Result<Document> open_evolving(const std::string& path, const Versions& versions,
+                                        const T& initial = {}, const StoreOptions& options = {}) {
     return open_evolving(io::posix_file_system(), path, versions, initial, options);
   }
-  VARVE_NODISCARD static Result<Document> open_versioned(const std::string& path,
-                                                         const Migrations<T>& versions,
-                                                         const T& initial = {},
-                                                         const StoreOptions& options = {}) {
+  static Result<Document> open_versioned(const std::string& path, const Migrations<T>& versions,
+                                         const T& initial = {}, const StoreOptions& options = {}) {
     return open_versioned(io::posix_file_system(), path, versions, initial, options);
   }
   template <class Old, std::invocable<Old> Convert>
-  VARVE_NODISCARD static Result<Document> migrate(const std::string& path, Convert convert,
-                                                  const StoreOptions& options = {}) {
+  static Result<Document> migrate(const std::string& path, Convert convert,
+                                  const StoreOptions& options = {}) {
     return migrate<Old>(io::posix_file_system(), path, std::move(convert), options);
   }
 
@@ -274,7 +256,7 @@ class Document {
   // Runs `body`, which returns Result<void>, as one transaction that reads its own writes. If it
   // fails or throws, all its mutations are undone. Calls may nest; the outermost one commits.
   template <std::invocable Body>
-  VARVE_NODISCARD Result<void> transact(Body body) {
+  Result<void> transact(Body body) {
     detail::Scope scope(*heap_);
     VARVE_TRY(body());
     return scope.commit();
@@ -285,16 +267,16 @@ class Document {
   // References into containers may become stale, and those to the root and its fields only if the
   // file was replaced. Fails as opening does, and then keeps its value. Not allowed inside
   // transact() or for_each(). A writer is always up to date.
-  VARVE_NODISCARD Result<bool> refresh() { return detail::refresh_heap(*heap_); }
+  Result<bool> refresh() { return detail::refresh_heap(*heap_); }
 
   // As those of Store; not allowed inside transact().
-  VARVE_NODISCARD Result<void> sync() { return with_store(&Store::sync); }
-  VARVE_NODISCARD Result<void> flush() { return with_store(&Store::flush); }
-  VARVE_NODISCARD Result<void> compact() { return with_store(&Store::compact); }
-  VARVE_NODISCARD Result<void> close() { return detail::close_heap(*heap_); }
+  Result<void> sync() { return with_store(&Store::sync); }
+  Result<void> flush() { return with_store(&Store::flush); }
+  Result<void> compact() { return with_store(&Store::compact); }
+  Result<void> close() { return detail::close_heap(*heap_); }
   // StoreStatus::lost_header shows whether opening found the newer header damaged, in which case
   // the value may be an older one.
-  VARVE_NODISCARD Result<StoreStatus> status() {
+  Result<StoreStatus> status() {
     VARVE_ASSIGN(Store * store, detail::idle_store(*heap_));
     return store->status();
   }
@@ -302,11 +284,11 @@ class Document {
   // key and no overwritten byte. It also deletes the ".NAME.earlier" of a conversion, unless that
   // has been written to since. References into maps that had erased keys become stale. Needs disk
   // space for both files; not allowed inside transact() or for_each().
-  VARVE_NODISCARD Result<void> purge() { return detail::purge_heap(*heap_); }
+  Result<void> purge() { return detail::purge_heap(*heap_); }
 
  private:
   explicit Document(detail::HeapPointer heap) : heap_(std::move(heap)) {}
-  VARVE_NODISCARD Result<void> with_store(Result<void> (Store::*call)()) {
+  Result<void> with_store(Result<void> (Store::*call)()) {
     VARVE_ASSIGN(Store * store, detail::idle_store(*heap_));
     return (store->*call)();
   }

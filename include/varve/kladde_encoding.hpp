@@ -110,11 +110,10 @@ inline std::uint64_t take_number(Input& in, std::size_t width) {
   return value;
 }
 // A container with these encoded elements.
-VARVE_NODISCARD Result<void> put_content(Output& out, Layout layout,
-                                         std::span<const std::byte> content);
+Result<void> put_content(Output& out, Layout layout, std::span<const std::byte> content);
 std::span<const std::byte> take_content(Input& in, Layout layout);
 // As put_content(); fails if the text is not UTF-8.
-VARVE_NODISCARD Result<void> put_utf8(Output& out, Layout layout, std::string_view text);
+Result<void> put_utf8(Output& out, Layout layout, std::string_view text);
 std::unexpected<Error> unlisted_enumerator(std::string_view enum_name, const std::string& number);
 // Whether invalid values are encoded too, in order to find their paths.
 bool is_lenient(const Heap& heap);
@@ -293,7 +292,7 @@ struct Encoder {
   MergeFunction merge = nullptr;
 };
 template <class T>
-VARVE_NODISCARD Result<void> encode_erased(Output& out, const void* value) {
+Result<void> encode_erased(Output& out, const void* value) {
   return Codec<T>::encode(out, *static_cast<const T*>(value));
 }
 template <class T>
@@ -302,8 +301,7 @@ Encoder encoder_of(const T& value) {
 }
 
 // A merge that keeps nothing of the stored value but the ids of its allocations.
-VARVE_NODISCARD Result<void> replace_former(Output& out, Former& old, std::uint32_t type,
-                                            Encoder value);
+Result<void> replace_former(Output& out, Former& old, std::uint32_t type, Encoder value);
 template <class T>
 bool same_value([[maybe_unused]] Former& old, [[maybe_unused]] const T& value) {
   if constexpr (Merges<T>) {
@@ -313,8 +311,7 @@ bool same_value([[maybe_unused]] Former& old, [[maybe_unused]] const T& value) {
   }
 }
 template <class T>
-VARVE_NODISCARD Result<void> merge_value(Output& out, Former& old, std::uint32_t type,
-                                         const T& value) {
+Result<void> merge_value(Output& out, Former& old, std::uint32_t type, const T& value) {
   if constexpr (Merges<T>) {
     return Codec<T>::merge(out, old, type, value);
   } else {
@@ -326,8 +323,7 @@ bool same_erased(Former& old, const void* value) {
   return detail::same_value(old, *static_cast<const T*>(value));
 }
 template <class T>
-VARVE_NODISCARD Result<void> merge_erased(Output& out, Former& old, std::uint32_t type,
-                                          const void* value) {
+Result<void> merge_erased(Output& out, Former& old, std::uint32_t type, const void* value) {
   return detail::merge_value(out, old, type, *static_cast<const T*>(value));
 }
 template <class T>
@@ -369,9 +365,9 @@ struct Entries {
   bool is_ordered = true;    // otherwise an entry may stay in its slot
   std::vector<Entry> all = {};
 };
-VARVE_NODISCARD Result<void> put_entries(Output& out, Entries& entries);
+Result<void> put_entries(Output& out, Entries& entries);
 // The Some of a std::unique_ptr, after its discriminant.
-VARVE_NODISCARD Result<void> put_target(Output& out, Encoder target);
+Result<void> put_target(Output& out, Encoder target);
 // Null if the pointer is.
 const std::byte* take_target(Input& in);
 
@@ -385,17 +381,12 @@ bool same_content(Former& old, Layout layout, std::span<const std::byte> content
 bool are_distinct(std::span<const void*> addresses);
 
 // As Codec::merge(). `content` is encoded elements of `element_bytes` that own nothing.
-VARVE_NODISCARD Result<void> merge_content(Output& out, Former& old, Layout layout,
-                                           std::span<const std::byte> content,
-                                           std::size_t element_bytes);
-VARVE_NODISCARD Result<void> merge_utf8(Output& out, Former& old, Layout layout,
-                                        std::string_view text);
-VARVE_NODISCARD Result<void> merge_elements(Output& out, Former& old, std::uint32_t type,
-                                            const Elements& elements);
-VARVE_NODISCARD Result<void> merge_entries(Output& out, Former& old, std::uint32_t type,
-                                           Entries& entries);
+Result<void> merge_content(Output& out, Former& old, Layout layout,
+                           std::span<const std::byte> content, std::size_t element_bytes);
+Result<void> merge_utf8(Output& out, Former& old, Layout layout, std::string_view text);
+Result<void> merge_elements(Output& out, Former& old, std::uint32_t type, const Elements& elements);
+Result<void> merge_entries(Output& out, Former& old, std::uint32_t type, Entries& entries);
 // `type` is that of the pointer.
-VARVE_NODISCARD Result<void> merge_target(Output& out, Former& old, std::uint32_t type,
-                                          Encoder target);
+Result<void> merge_target(Output& out, Former& old, std::uint32_t type, Encoder target);
 
 }  // namespace varve::kladde::detail

@@ -46,35 +46,32 @@ Location element_of(const Location& vector, std::size_t index);
 Location entry_of(const Location& map, std::span<const std::byte> key);
 // The fields of one variant of an enum, as a struct.
 Location variant_of(const Location& choice, std::size_t index);
-VARVE_NODISCARD Result<Input> input_at(const Location& location);
-VARVE_NODISCARD Result<std::size_t> variant_index(const Location& choice);
+Result<Input> input_at(const Location& location);
+Result<std::size_t> variant_index(const Location& choice);
 // The bytes of the value of `key`; null if the map does not have it.
-VARVE_NODISCARD Result<const std::byte*> find_entry(const Location& map,
-                                                    std::span<const std::byte> key);
+Result<const std::byte*> find_entry(const Location& map, std::span<const std::byte> key);
 // The same for up to k_keys_per_batch keys.
 inline constexpr std::size_t k_keys_per_batch = 256;
-VARVE_NODISCARD Result<void> find_entries(const Location& map,
-                                          std::span<const std::span<const std::byte>> keys,
-                                          const std::byte** values);
+Result<void> find_entries(const Location& map, std::span<const std::span<const std::byte>> keys,
+                          const std::byte** values);
 enum class Counted : std::uint8_t { bytes, elements, entries };
-VARVE_NODISCARD Result<std::size_t> count_of(const Location& container, Counted what);
-VARVE_NODISCARD Result<void> assign(const Location& location, Encoder value);
+Result<std::size_t> count_of(const Location& container, Counted what);
+Result<void> assign(const Location& location, Encoder value);
 // Without an index or offset, these two append.
-VARVE_NODISCARD Result<void> insert_element(const Location& vector,
-                                            std::optional<std::size_t> index, Encoder value);
-VARVE_NODISCARD Result<void> replace_text(const Location& text, std::optional<std::size_t> offset,
-                                          std::size_t length, std::string_view replacement);
-VARVE_NODISCARD Result<void> erase_elements(const Location& vector, std::size_t index,
-                                            std::size_t count);
-VARVE_NODISCARD Result<void> put_entry(const Location& map, const KeyView& key, Encoder value);
-VARVE_NODISCARD Result<bool> erase_entry(const Location& map, std::span<const std::byte> key);
+Result<void> insert_element(const Location& vector, std::optional<std::size_t> index,
+                            Encoder value);
+Result<void> replace_text(const Location& text, std::optional<std::size_t> offset,
+                          std::size_t length, std::string_view replacement);
+Result<void> erase_elements(const Location& vector, std::size_t index, std::size_t count);
+Result<void> put_entry(const Location& map, const KeyView& key, Encoder value);
+Result<bool> erase_entry(const Location& map, std::span<const std::byte> key);
 // An element of a vector, the end of one, or an entry of a map.
 struct Position {
   const Location& container;
   std::optional<std::size_t> index = std::nullopt;
   std::optional<KeyView> key = std::nullopt;
 };
-VARVE_NODISCARD Result<void> move_value(const Position& from, const Position& to);
+Result<void> move_value(const Position& from, const Position& to);
 Location array_element_of(const Location& array, std::size_t index);
 // The value that the pointer at a location leads to.
 Location target_of(const Location& pointer);
@@ -86,8 +83,8 @@ struct Walk {
   Walk(const Walk&) = delete;
   Walk& operator=(const Walk&) = delete;
   // These set the last three members; false at the end.
-  VARVE_NODISCARD Result<bool> next_entry();
-  VARVE_NODISCARD Result<bool> next_element();
+  Result<bool> next_entry();
+  Result<bool> next_element();
 
   Location container;
   std::size_t next = 0;  // a slot of a map, or an element of a vector
@@ -127,7 +124,7 @@ auto view_of_key(Input in, const Location& location) {
 
 // Calls a visitor of for_each(), and returns whether to continue.
 template <class Visit, class First, class Second>
-VARVE_NODISCARD Result<bool> visit_with(Visit& visit, First first, Second second) {
+Result<bool> visit_with(Visit& visit, First first, Second second) {
   using Returned = std::invoke_result_t<Visit&, First&, Second&>;
   if constexpr (std::is_void_v<Returned>) {
     visit(first, second);
@@ -147,7 +144,7 @@ class RefBase {
   explicit RefBase(Location location) : location_(std::move(location)) {}
 
   // A copy of the value. ErrorCode::limit if containers nest deeper than 256 levels in it.
-  VARVE_NODISCARD Result<T> get() const {
+  Result<T> get() const {
     VARVE_ASSIGN(Input in, input_at(location_));
     T value{};
     if (!Codec<T>::decode(in, value)) {
@@ -158,9 +155,7 @@ class RefBase {
   // Replaces the value, in one transaction. It compares all of the value with the stored one, and
   // journals only the differences; inside for_each() it journals all of it. Every reference into
   // the value's containers becomes stale, also if they are unchanged.
-  VARVE_NODISCARD Result<void> set(const T& value) const {
-    return assign(location_, merger_of<T>(value));
-  }
+  Result<void> set(const T& value) const { return assign(location_, merger_of<T>(value)); }
 
  protected:
   const Location& location() const { return location_; }
@@ -190,15 +185,15 @@ class ContainerRef : public RefBase<C> {
   // value, or if `target` is part of it. The key's previous value is replaced.
   template <Map M>
     requires std::same_as<typename M::mapped_type, V>
-  VARVE_NODISCARD Result<void> move_to(const Where& from, const Ref<M>& target,
-                                       const typename M::key_type& key) const {
+  Result<void> move_to(const Where& from, const Ref<M>& target,
+                       const typename M::key_type& key) const {
     return move_value(position_of(from), {target.location_, std::nullopt, detail::key_view(key)});
   }
   // The value ends up at `index`, or else last.
   template <Vector T>
     requires std::same_as<typename T::value_type, V>
-  VARVE_NODISCARD Result<void> move_to(const Where& from, const Ref<T>& target,
-                                       std::optional<std::size_t> index = std::nullopt) const {
+  Result<void> move_to(const Where& from, const Ref<T>& target,
+                       std::optional<std::size_t> index = std::nullopt) const {
     return move_value(position_of(from), {target.location_, index});
   }
 
@@ -250,14 +245,13 @@ template <detail::Text T>
 class Ref<T> : public detail::RefBase<T> {
  public:
   using detail::RefBase<T>::RefBase;
-  VARVE_NODISCARD Result<std::size_t> size() const {
+  Result<std::size_t> size() const {
     return detail::count_of(this->location(), detail::Counted::bytes);
   }
-  VARVE_NODISCARD Result<void> append(std::string_view text) const {
+  Result<void> append(std::string_view text) const {
     return detail::replace_text(this->location(), std::nullopt, 0, text);
   }
-  VARVE_NODISCARD Result<void> replace(std::size_t offset, std::size_t length,
-                                       std::string_view text) const {
+  Result<void> replace(std::size_t offset, std::size_t length, std::string_view text) const {
     return detail::replace_text(this->location(), offset, length, text);
   }
 };
@@ -266,7 +260,7 @@ template <class T>
 class Ref<std::optional<T>> : public detail::RefBase<std::optional<T>> {
  public:
   using detail::RefBase<std::optional<T>>::RefBase;
-  VARVE_NODISCARD Result<bool> has_value() const {
+  Result<bool> has_value() const {
     VARVE_ASSIGN(const std::size_t index, detail::variant_index(this->location()));
     return index == 1;
   }
@@ -280,7 +274,7 @@ template <detail::Box P>
 class Ref<P> : public detail::RefBase<P> {
  public:
   using detail::RefBase<P>::RefBase;
-  VARVE_NODISCARD Result<bool> has_value() const {
+  Result<bool> has_value() const {
     VARVE_ASSIGN(const std::size_t index, detail::variant_index(this->location()));
     return index == 1;
   }
@@ -295,9 +289,7 @@ template <class... A>
 class Ref<std::variant<A...>> : public detail::RefBase<std::variant<A...>> {
  public:
   using detail::RefBase<std::variant<A...>>::RefBase;
-  VARVE_NODISCARD Result<std::size_t> index() const {
-    return detail::variant_index(this->location());
-  }
+  Result<std::size_t> index() const { return detail::variant_index(this->location()); }
   // Its calls fail while the variant has another alternative.
   template <class T>
     requires(std::same_as<T, A> || ...)
@@ -319,28 +311,28 @@ class Ref<V> : public detail::ContainerRef<V, std::size_t, typename V::value_typ
 
  public:
   using detail::ContainerRef<V, std::size_t, T>::ContainerRef;
-  VARVE_NODISCARD Result<std::size_t> size() const {
+  Result<std::size_t> size() const {
     return detail::count_of(this->location(), detail::Counted::elements);
   }
   Ref<T> at(std::size_t index) const { return Ref<T>(detail::element_of(this->location(), index)); }
-  VARVE_NODISCARD Result<void> push_back(const T& value) const {
+  Result<void> push_back(const T& value) const {
     return detail::insert_element(this->location(), std::nullopt, detail::encoder_of(value));
   }
-  VARVE_NODISCARD Result<void> insert(std::size_t index, const T& value) const {
+  Result<void> insert(std::size_t index, const T& value) const {
     return detail::insert_element(this->location(), index, detail::encoder_of(value));
   }
-  VARVE_NODISCARD Result<void> erase(std::size_t index, std::size_t count = 1) const {
+  Result<void> erase(std::size_t index, std::size_t count = 1) const {
     return detail::erase_elements(this->location(), index, count);
   }
-  VARVE_NODISCARD Result<void> push_front(const T& value) const { return insert(0, value); }
-  VARVE_NODISCARD Result<void> pop_front() const { return erase(0); }
-  VARVE_NODISCARD Result<void> pop_back() const {
+  Result<void> push_front(const T& value) const { return insert(0, value); }
+  Result<void> pop_front() const { return erase(0); }
+  Result<void> pop_back() const {
     VARVE_ASSIGN(const std::size_t count, size());
     return erase(count - 1);
   }
   // Calls visit(index, element) in order. `index` is the element's position at the time.
   template <class Visit>
-  VARVE_NODISCARD Result<void> for_each(Visit visit) const {
+  Result<void> for_each(Visit visit) const {
     detail::Walk walk(this->location());
     for (bool more = true; more;) {
       VARVE_ASSIGN(more, walk.next_element());
@@ -363,24 +355,24 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
 
  public:
   using detail::ContainerRef<M, K, V>::ContainerRef;
-  VARVE_NODISCARD Result<std::size_t> size() const {
+  Result<std::size_t> size() const {
     return detail::count_of(this->location(), detail::Counted::entries);
   }
   Ref<V> at(const K& key) const {
     return Ref<V>(detail::entry_of(this->location(), detail::key_bytes(key)));
   }
-  VARVE_NODISCARD Result<bool> contains(const K& key) const {
+  Result<bool> contains(const K& key) const {
     VARVE_ASSIGN(const std::byte* bytes,
                  detail::find_entry(this->location(), detail::key_bytes(key)));
     return bytes != nullptr;
   }
-  VARVE_NODISCARD Result<std::optional<V>> find(const K& key) const {
+  Result<std::optional<V>> find(const K& key) const {
     VARVE_ASSIGN(const std::byte* bytes,
                  detail::find_entry(this->location(), detail::key_bytes(key)));
     return value_at(bytes);
   }
   // As find() for each key. Faster in a large map, because the cache misses overlap.
-  VARVE_NODISCARD Result<std::vector<std::optional<V>>> find_all(std::span<const K> keys) const {
+  Result<std::vector<std::optional<V>>> find_all(std::span<const K> keys) const {
     std::vector<std::optional<V>> found;
     found.reserve(keys.size());
     std::array<std::span<const std::byte>, detail::k_keys_per_batch> batch;
@@ -402,20 +394,18 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
     return found;
   }
   // Inserts the key or replaces its value.
-  VARVE_NODISCARD Result<void> put(const K& key, const V& value) const {
+  Result<void> put(const K& key, const V& value) const {
     return detail::put_entry(this->location(), detail::key_view(key), detail::merger_of(value));
   }
   // As move_to() within this map.
-  VARVE_NODISCARD Result<void> rename(const K& from, const K& to) const {
-    return this->move_to(from, *this, to);
-  }
+  Result<void> rename(const K& from, const K& to) const { return this->move_to(from, *this, to); }
   // Returns whether the map had the key.
-  VARVE_NODISCARD Result<bool> erase(const K& key) const {
+  Result<bool> erase(const K& key) const {
     return detail::erase_entry(this->location(), detail::key_bytes(key));
   }
   // Calls visit(key, value) in no particular order. An entry that the visitor adds may be visited.
   template <class Visit>
-  VARVE_NODISCARD Result<void> for_each(Visit visit) const {
+  Result<void> for_each(Visit visit) const {
     detail::Walk walk(this->location());
     for (bool more = true; more;) {
       VARVE_ASSIGN(more, walk.next_entry());
@@ -429,7 +419,7 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
   }
 
  private:
-  VARVE_NODISCARD Result<std::optional<V>> value_at(const std::byte* bytes) const {
+  Result<std::optional<V>> value_at(const std::byte* bytes) const {
     std::optional<V> value;
     detail::Input in{this->location().heap, bytes, false, 0};
     if (bytes != nullptr && !detail::Codec<V>::decode(in, value.emplace())) {
@@ -447,20 +437,20 @@ class Ref<S> : public detail::RefBase<S> {
 
  public:
   using detail::RefBase<S>::RefBase;
-  VARVE_NODISCARD Result<std::size_t> size() const { return map().size(); }
-  VARVE_NODISCARD Result<bool> contains(const K& key) const { return map().contains(key); }
+  Result<std::size_t> size() const { return map().size(); }
+  Result<bool> contains(const K& key) const { return map().contains(key); }
   // These two return whether the set has changed.
-  VARVE_NODISCARD Result<bool> insert(const K& key) const {
+  Result<bool> insert(const K& key) const {
     VARVE_ASSIGN(const bool known, contains(key));
     if (!known) {
       VARVE_TRY(map().put(key, {}));
     }
     return !known;
   }
-  VARVE_NODISCARD Result<bool> erase(const K& key) const { return map().erase(key); }
+  Result<bool> erase(const K& key) const { return map().erase(key); }
   // Calls visit(key) in no particular order.
   template <class Visit>
-  VARVE_NODISCARD Result<void> for_each(Visit visit) const {
+  Result<void> for_each(Visit visit) const {
     return map().for_each([&](const auto& key, const auto&) { return visit(key); });
   }
 };

@@ -119,30 +119,28 @@ struct StoreStatus {
 class Store {
  public:
   // Makes a new, empty store and makes it durable. EEXIST if there is something already.
-  VARVE_NODISCARD static Result<void> create(io::FileSystem& files, const std::string& path);
+  static Result<void> create(io::FileSystem& files, const std::string& path);
   // Opens for writing, unless `options.read_only`: recovers (sections 10 and 11), so that the
   // journal is empty afterwards. ErrorCode::unsupported for a file of the span revision.
-  VARVE_NODISCARD static Result<std::unique_ptr<Store>> open(io::FileSystem& files,
-                                                             const std::string& path,
-                                                             const StoreOptions& options = {});
+  static Result<std::unique_ptr<Store>> open(io::FileSystem& files, const std::string& path,
+                                             const StoreOptions& options = {});
   // Closes without writing anything: what was committed is in the file already.
   ~Store();
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
 
   // Applies a transaction: it is in the file when this returns. An empty one does nothing.
-  VARVE_NODISCARD Result<void> commit(const Transaction& transaction);
+  Result<void> commit(const Transaction& transaction);
   // An id that nothing uses, the lowest; it is not handed out again in this run unless an
   // allocation of that id is freed and flushed. ErrorCode::limit if there is none.
-  VARVE_NODISCARD Result<Id> fresh_id();
+  Result<Id> fresh_id();
 
   bool exists(Id id) const;
   std::uint32_t size(Id id) const;  // 0 if it does not exist
   std::vector<Id> ids() const;      // all that exist, ascending
   // Reads from `offset` on; fewer bytes than asked for only at the end of the allocation.
   // ErrorCode::damaged if a page fails its checksum: corrupt bytes are never returned.
-  VARVE_NODISCARD Result<std::size_t> read(Id id, std::uint32_t offset,
-                                           std::span<std::byte> out) const;
+  Result<std::size_t> read(Id id, std::uint32_t offset, std::span<std::byte> out) const;
 
   const Roots& roots() const;
   // Takes effect with the next flush.
@@ -150,16 +148,16 @@ class Store {
 
   // Folds the journal into pages and commits a new header (section 9.1). Does nothing if there is
   // nothing to fold. When it returns, everything so far survives a power cut.
-  VARVE_NODISCARD Result<void> flush();
+  Result<void> flush();
   // Makes the journal so far durable without folding it.
-  VARVE_NODISCARD Result<void> sync();
+  Result<void> sync();
   // Makes the file as small as rewriting sparse pages, one step after another, makes it; a flush
   // and a sync each step. Contents, sizes and ids stay. Between two steps the file may grow by 4
   // MiB.
-  VARVE_NODISCARD Result<void> compact();
+  Result<void> compact();
   // Flushes, syncs, gives back what is free at the end of the file, and closes. A second call does
   // nothing; other calls then fail with ErrorCode::poisoned and the reason "closed".
-  VARVE_NODISCARD Result<void> close();
+  Result<void> close();
 
   StoreStatus status() const;
 

@@ -84,11 +84,11 @@ enum class TypeRules : std::uint8_t {
 
 // Decodes exactly one table. ErrorCode::damaged, reason "malformed-type-table", with the offset in
 // `bytes`, for what a decoder refuses.
-VARVE_NODISCARD Result<TypeTable> decode_type_table(std::span<const std::byte> bytes,
-                                                    TypeRules rules = TypeRules::all);
+Result<TypeTable> decode_type_table(std::span<const std::byte> bytes,
+                                    TypeRules rules = TypeRules::all);
 // The canonical encoding. ErrorCode::invalid_argument if the table breaks a rule.
-VARVE_NODISCARD Result<std::vector<std::byte>> encode_type_table(const TypeTable& table,
-                                                                 TypeRules rules = TypeRules::all);
+Result<std::vector<std::byte>> encode_type_table(const TypeTable& table,
+                                                 TypeRules rules = TypeRules::all);
 
 // The fingerprint of the root type. The table must be one that decode_type_table() accepts under
 // TypeRules::references. Names of structures and enumerations, the order of the table and

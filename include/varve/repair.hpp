@@ -124,8 +124,7 @@ struct RepairRequest {
 // ErrorCode::unsupported if its verdict is unknown; ErrorCode::io or ErrorCode::not_a_store if the
 // backups cannot be read, or none is of this store; ErrorCode::damaged if no repair gives a usable
 // store. The store is unchanged after an error, unless the message says otherwise.
-VARVE_NODISCARD Result<RepairReport> repair(const std::string& path,
-                                            const RepairRequest& request = {});
+Result<RepairReport> repair(const std::string& path, const RepairRequest& request = {});
 
 std::string_view to_text(RepairMethod method);
 std::string_view to_text(RepairStep step);

@@ -12,14 +12,6 @@
 
 #include "varve/cxx23.hpp"
 
-// Define VARVE_WARN_UNUSED_RESULT to get a compiler warning for each Result that is ignored. It is
-// off by default, because a program may be built with -Werror.
-#ifdef VARVE_WARN_UNUSED_RESULT
-#define VARVE_NODISCARD [[nodiscard]]
-#else
-#define VARVE_NODISCARD
-#endif
-
 namespace varve {
 
 // What kind of failure an Error is. Closed: each value maps to one exit code of the program.

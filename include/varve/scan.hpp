@@ -55,7 +55,7 @@ class BatchMapper {
 class BatchSink {
  public:
   virtual ~BatchSink() = default;
-  VARVE_NODISCARD virtual Result<bool> consume(Batch batch) = 0;
+  virtual Result<bool> consume(Batch batch) = 0;
 
   // Internal to the library: what lets a scan leave out work, or nullptr.
   virtual model::ResumableSink* resumable_sink() { return nullptr; }

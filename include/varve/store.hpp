@@ -165,35 +165,32 @@ class StoreView {
  public:
   virtual ~StoreView() = default;
 
-  VARVE_NODISCARD virtual Result<StoreInfo> info() = 0;
+  virtual Result<StoreInfo> info() = 0;
   // Checks every byte that a checksum or rule covers. Findings go to the sink, in log order, the
   // first error finding being the one that the spec's check order gives.
-  VARVE_NODISCARD virtual Result<VerifyReport> verify(const VerifyRequest& request,
-                                                      FindingSink& findings) = 0;
+  virtual Result<VerifyReport> verify(const VerifyRequest& request, FindingSink& findings) = 0;
 
   virtual const Schema& schema(Face face) const = 0;
   // Pushes the rows that fulfil the predicate, in order. Damage on the way goes to `findings`; the
   // scan goes on behind it where the format allows, unless `strict`.
-  VARVE_NODISCARD virtual Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
-                                                   FindingSink& findings) = 0;
+  virtual Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
+                                   FindingSink& findings) = 0;
   // Appends a batch's rows as JSON Lines (CONTRACT sections 5 and 6). Thread-safe.
   virtual void render(Face face, const Batch& batch, const RenderOptions& options,
                       std::string& out) const = 0;
 
   // What a scan would read and why, as JSON ("cat --plan").
-  VARVE_NODISCARD virtual Result<Json> plan(const ScanRequest& request);
-  VARVE_NODISCARD virtual Result<GetResult> get(const std::string& key,
-                                                const RenderOptions& options,
-                                                FindingSink& findings);
-  VARVE_NODISCARD virtual Result<ScanSummary> explain(const ExplainRequest& request,
-                                                      ExplainSink& sink, FindingSink& findings);
-  VARVE_NODISCARD virtual Result<StatsReport> stats(FindingSink& findings);
+  virtual Result<Json> plan(const ScanRequest& request);
+  virtual Result<GetResult> get(const std::string& key, const RenderOptions& options,
+                                FindingSink& findings);
+  virtual Result<ScanSummary> explain(const ExplainRequest& request, ExplainSink& sink,
+                                      FindingSink& findings);
+  virtual Result<StatsReport> stats(FindingSink& findings);
 
   // What a client should download to get the records that fulfil the request (`varve plan`): the
   // format's own planning document. `body` is a request in the format's own JSON, or empty; the
   // predicate and options of the request come on top of it.
-  VARVE_NODISCARD virtual Result<Json> snapshot_plan(const ScanRequest& request,
-                                                     std::string_view body);
+  virtual Result<Json> snapshot_plan(const ScanRequest& request, std::string_view body);
 };
 
 // What a writing verb did (or, in a rehearsal, would do).
@@ -229,19 +226,19 @@ class Appender {
   virtual ~Appender() = default;
   // Takes one line of CONTRACT section 5's shape; derived keys and `at` are ignored. The record is
   // not durable before the next sync() returns.
-  VARVE_NODISCARD virtual Result<void> append_line(std::string_view json) = 0;
+  virtual Result<void> append_line(std::string_view json) = 0;
   // Makes everything appended so far durable; gives the number of records acknowledged since the
   // store was opened.
-  VARVE_NODISCARD virtual Result<std::uint64_t> sync() = 0;
+  virtual Result<std::uint64_t> sync() = 0;
   // Writes what is pending without syncing it; gives the number of records written since then.
-  VARVE_NODISCARD virtual Result<std::uint64_t> flush() = 0;
+  virtual Result<std::uint64_t> flush() = 0;
   // Records taken that wait for the rest of their transaction; sync() leaves them out.
   virtual std::uint64_t held() const { return 0; }
   // What opening the store for writing wrote (its recovery), for the report.
   virtual std::span<const WriteReport::Action> opening() const { return {}; }
   // No more lines come: what is held is whole. Without it close() drops what is held.
-  VARVE_NODISCARD virtual Result<void> end_of_input() { return {}; }
-  VARVE_NODISCARD virtual Result<void> close() = 0;
+  virtual Result<void> end_of_input() { return {}; }
+  virtual Result<void> close() = 0;
 
   // What is questionable about the record accepted last (a string literal), or nullptr.
   virtual const char* last_warning() const { return nullptr; }
@@ -294,8 +291,8 @@ class Format {
 
   // How sure the format is that `path` is one of its stores. Reads little.
   virtual Confidence detect(io::FileSystem& files, const std::string& path) const = 0;
-  VARVE_NODISCARD virtual Result<std::unique_ptr<StoreView>> open(
-      io::FileSystem& files, const std::string& path, const OpenOptions& options) const = 0;
+  virtual Result<std::unique_ptr<StoreView>> open(io::FileSystem& files, const std::string& path,
+                                                  const OpenOptions& options) const = 0;
 
   // The same of a file by itself that may be a member of a store: a segment without its directory.
   // For formats whose stores are files that is detect().
@@ -303,9 +300,10 @@ class Format {
   // Explains one file by itself, whatever it holds: nothing around it is needed, no rule but those
   // of the file itself is applied, and no content is refused. Only `offset` of the request counts;
   // `file` of rows and findings is empty.
-  VARVE_NODISCARD virtual Result<ScanSummary> explain_member(
-      io::FileSystem& files, const std::string& path, const ExplainRequest& request,
-      const OpenOptions& options, ExplainSink& sink, FindingSink& findings) const;
+  virtual Result<ScanSummary> explain_member(io::FileSystem& files, const std::string& path,
+                                             const ExplainRequest& request,
+                                             const OpenOptions& options, ExplainSink& sink,
+                                             FindingSink& findings) const;
 
   // What `get` takes as a key, for help texts: "SEQ, at://DID/COLLECTION/RKEY or @OFFSET".
   virtual std::string_view key_help() const { return "ID or @OFFSET"; }
@@ -325,30 +323,26 @@ class Format {
 
   // The writing verbs; a format that lacks one leaves the default, which is
   // ErrorCode::unsupported with the reason "not_offered".
-  VARVE_NODISCARD virtual Result<WriteReport> init(io::FileSystem& files, const std::string& path,
-                                                   const WriteRequest& request) const;
-  VARVE_NODISCARD virtual Result<std::unique_ptr<Appender>> open_appender(
-      io::FileSystem& files, const std::string& path, const WriteRequest& request) const;
-  VARVE_NODISCARD virtual Result<WriteReport> seal(io::FileSystem& files, const std::string& path,
-                                                   const WriteRequest& request) const;
-  VARVE_NODISCARD virtual Result<WriteReport> recover(io::FileSystem& files,
-                                                      const std::string& path,
-                                                      const WriteRequest& request) const;
-  VARVE_NODISCARD virtual Result<WriteReport> compact(io::FileSystem& files,
-                                                      const std::string& path,
-                                                      const WriteRequest& request) const;
+  virtual Result<WriteReport> init(io::FileSystem& files, const std::string& path,
+                                   const WriteRequest& request) const;
+  virtual Result<std::unique_ptr<Appender>> open_appender(io::FileSystem& files,
+                                                          const std::string& path,
+                                                          const WriteRequest& request) const;
+  virtual Result<WriteReport> seal(io::FileSystem& files, const std::string& path,
+                                   const WriteRequest& request) const;
+  virtual Result<WriteReport> recover(io::FileSystem& files, const std::string& path,
+                                      const WriteRequest& request) const;
+  virtual Result<WriteReport> compact(io::FileSystem& files, const std::string& path,
+                                      const WriteRequest& request) const;
   // A consistent copy of a possibly live store in the new directory `target`, with a catalogue.
-  VARVE_NODISCARD virtual Result<WriteReport> backup(io::FileSystem& files, const std::string& path,
-                                                     const std::string& target,
-                                                     const WriteRequest& request) const;
+  virtual Result<WriteReport> backup(io::FileSystem& files, const std::string& path,
+                                     const std::string& target, const WriteRequest& request) const;
   // Writes a new store of every intact record that it can hold, and lost+found with the rest (see
   // varve/salvage.hpp, docs/reference/repair.md). Findings of the source go to the sink. `path` is
   // never written to, nor locked. Errors: ErrorCode::damaged, reason "max_loss", if more would be
   // missing than allowed.
-  VARVE_NODISCARD virtual Result<SalvageReport> salvage(io::FileSystem& files,
-                                                        const std::string& path,
-                                                        const SalvageRequest& request,
-                                                        FindingSink& findings) const;
+  virtual Result<SalvageReport> salvage(io::FileSystem& files, const std::string& path,
+                                        const SalvageRequest& request, FindingSink& findings) const;
 
   // Whether the format's own recovery takes a store whose log ends in an incomplete unit.
   virtual bool recovers_torn() const { return true; }
@@ -364,11 +358,11 @@ const Format* find_format(std::string_view name);
 
 // Detects the format of `path` by content, then by name. ErrorCode::not_a_store if none claims it,
 // ErrorCode::io if there is nothing at `path`.
-VARVE_NODISCARD Result<const Format*> detect_format(io::FileSystem& files, const std::string& path);
+Result<const Format*> detect_format(io::FileSystem& files, const std::string& path);
 
 // Detects and opens.
-VARVE_NODISCARD Result<std::unique_ptr<StoreView>> open_store(const std::string& path,
-                                                              const OpenOptions& options = {});
+Result<std::unique_ptr<StoreView>> open_store(const std::string& path,
+                                              const OpenOptions& options = {});
 
 // The version, and the codec libraries with the CPU path they take, one a line.
 std::string_view version();

@@ -91,20 +91,21 @@ class JobStore {
  public:
   // Makes a new store in a directory that must not exist, and opens it. With `finish_existing` it
   // may exist if it holds nothing but what an interrupted creation leaves.
-  VARVE_NODISCARD static Result<std::unique_ptr<JobStore>> create(
-      io::FileSystem& files, const std::string& path, const JobStoreOptions& options = {},
-      bool finish_existing = false);
+  static Result<std::unique_ptr<JobStore>> create(io::FileSystem& files, const std::string& path,
+                                                  const JobStoreOptions& options = {},
+                                                  bool finish_existing = false);
 
   // Takes the lock, recovers, activates. Completes a rotation that was interrupted. Jobs that are
   // found executing were interrupted: each is made retryable with the same attempt before anything
   // else happens. ErrorCode::locked if another process owns the store; torn, damaged, unsupported
   // or limit as recovery refuses it, and nothing was changed then.
-  VARVE_NODISCARD static Result<std::unique_ptr<JobStore>> open(
-      io::FileSystem& files, const std::string& path, const JobStoreOptions& options = {});
+  static Result<std::unique_ptr<JobStore>> open(io::FileSystem& files, const std::string& path,
+                                                const JobStoreOptions& options = {});
   // Opens the store, or creates it if `path` is missing, an empty directory, or what an interrupted
   // creation left. A directory that holds anything else is refused.
-  VARVE_NODISCARD static Result<std::unique_ptr<JobStore>> open_or_create(
-      io::FileSystem& files, const std::string& path, const JobStoreOptions& options = {});
+  static Result<std::unique_ptr<JobStore>> open_or_create(io::FileSystem& files,
+                                                          const std::string& path,
+                                                          const JobStoreOptions& options = {});
   ~JobStore();  // waits for a compaction, and lets go of the lock
   JobStore(const JobStore&) = delete;
   JobStore& operator=(const JobStore&) = delete;
@@ -116,73 +117,70 @@ class JobStore {
     JobInfo job;
     bool existed = false;  // a job of that id and the same definition was there: nothing is written
   };
-  VARVE_NODISCARD Result<Insertion> insert(const JobId& id, const JobDefinition& definition);
+  Result<Insertion> insert(const JobId& id, const JobDefinition& definition);
 
   // The job of this queue that is to run next, if one is ready: the one eligible first, then the
   // one that became available first. Scheduled and retryable jobs whose time has come are made
   // available before.
-  VARVE_NODISCARD Result<std::optional<JobInfo>> next_ready(std::string_view queue_key);
+  Result<std::optional<JobInfo>> next_ready(std::string_view queue_key);
   // The same, and starts it in the same step. JobInfo::execution names this run in finish().
-  VARVE_NODISCARD Result<std::optional<JobInfo>> start_next(std::string_view queue_key);
+  Result<std::optional<JobInfo>> start_next(std::string_view queue_key);
   // As start_next(), but sleeps until the queue has a job to start. nullopt once `timeout` has
   // passed or `stop` is requested. Every waiting call must return before the store is destroyed.
-  VARVE_NODISCARD Result<std::optional<JobInfo>> wait_next(std::string_view queue_key,
-                                                           std::chrono::milliseconds timeout,
-                                                           const std::stop_token& stop = {});
+  Result<std::optional<JobInfo>> wait_next(std::string_view queue_key,
+                                           std::chrono::milliseconds timeout,
+                                           const std::stop_token& stop = {});
   // Starts a job that is available, even if the clock was set back since it became so, or the gate
   // of its availability key is closed.
-  VARVE_NODISCARD Result<JobInfo> start(const JobId& id);
+  Result<JobInfo> start(const JobId& id);
 
   // Ends the run `execution`. Failure and timeout lead to a retry after a growing delay, or discard
   // the job after its last attempt; an interruption does not count as an attempt. `failure` says
   // more of Outcome::worker_failure.
-  VARVE_NODISCARD Result<JobInfo> finish(const JobId& id, std::uint64_t execution, Outcome outcome,
-                                         Failure failure = Failure::returned_error);
+  Result<JobInfo> finish(const JobId& id, std::uint64_t execution, Outcome outcome,
+                         Failure failure = Failure::returned_error);
   // Ends the run as a failure or timeout, and keeps up to 8 KiB of each text for last_error(). The
   // run ends even if the texts cannot be written.
-  VARVE_NODISCARD Result<JobInfo> finish_with_error(const JobId& id, std::uint64_t execution,
-                                                    std::string_view message,
-                                                    std::string_view traceback = {},
-                                                    Outcome outcome = Outcome::worker_failure);
+  Result<JobInfo> finish_with_error(const JobId& id, std::uint64_t execution,
+                                    std::string_view message, std::string_view traceback = {},
+                                    Outcome outcome = Outcome::worker_failure);
   // Store v2: ends the run successfully and stores its result, any JSON value of up to 512 KiB, in
   // the same record. The result expires with its job. If it is refused, the run continues.
-  VARVE_NODISCARD Result<JobInfo> complete(const JobId& id, std::uint64_t execution,
-                                           std::string_view result_json);
+  Result<JobInfo> complete(const JobId& id, std::uint64_t execution, std::string_view result_json);
   // The stored result as JSON. If there is none, invalid_argument with the reason `unknown_job`,
   // `result_not_ready`, `task_failed`, `task_cancelled` or `result_missing`.
-  VARVE_NODISCARD Result<std::string> result(const JobId& id) const;
+  Result<std::string> result(const JobId& id) const;
   // Why the job last failed, if its worker said so. It expires with the job.
-  VARVE_NODISCARD Result<std::optional<JobError>> last_error(const JobId& id) const;
+  Result<std::optional<JobError>> last_error(const JobId& id) const;
   // Of any job that has not ended, running or not.
-  VARVE_NODISCARD Result<JobInfo> cancel(const JobId& id);
+  Result<JobInfo> cancel(const JobId& id);
   // Makes a job available at once: a retryable one now instead of later, a discarded one anew from
   // its first attempt.
-  VARVE_NODISCARD Result<JobInfo> retry(const JobId& id);
+  Result<JobInfo> retry(const JobId& id);
   // Makes every scheduled and retryable job available whose time has come; gives their number.
-  VARVE_NODISCARD Result<std::uint64_t> make_due_available();
+  Result<std::uint64_t> make_due_available();
 
   // Store v2: makes or replaces the schedule `id` (1 to 128 bytes). The same definition again
   // changes nothing, so a program can declare its schedules at each start. While the store is open,
   // a thread of its own inserts one job per due time. Refusal: `invalid_schedule`.
-  VARVE_NODISCARD Result<ScheduleInfo> schedule(const std::string& id,
-                                                const ScheduleDefinition& definition);
+  Result<ScheduleInfo> schedule(const std::string& id, const ScheduleDefinition& definition);
   // The jobs that it has inserted stay. Refusal: `unknown_schedule`.
-  VARVE_NODISCARD Result<ScheduleInfo> cancel_schedule(const std::string& id);
-  VARVE_NODISCARD Result<std::vector<ScheduleInfo>> schedules() const;  // sorted by id
+  Result<ScheduleInfo> cancel_schedule(const std::string& id);
+  Result<std::vector<ScheduleInfo>> schedules() const;  // sorted by id
 
   // Replaces the policy of a queue, durably; `{}` removes it. It applies to connected workers and
   // to every call that chooses a job, but not to start(). Refusal: `invalid_policy`.
-  VARVE_NODISCARD Result<void> set_policy(const std::string& queue_key, const QueuePolicy& policy);
-  VARVE_NODISCARD Result<QueuePolicies> policies() const;
+  Result<void> set_policy(const std::string& queue_key, const QueuePolicy& policy);
+  Result<QueuePolicies> policies() const;
 
   // Lets other processes enqueue and run jobs, with Tay's executor protocol on a Unix socket, until
   // the store is destroyed. Returns the socket's absolute path. Their runs always have timeouts.
-  VARVE_NODISCARD Result<std::string> listen(const ListenOptions& options = {});
+  Result<std::string> listen(const ListenOptions& options = {});
   // Prepares for closing: connected workers get no more jobs, and a compaction in the background is
   // dropped. Waits up to `timeout` for their runs, and returns how many are still open. Producers
   // are served as before.
-  VARVE_NODISCARD Result<std::uint64_t> drain(std::chrono::milliseconds timeout);
-  VARVE_NODISCARD Result<JobStoreStatistics> statistics() const;
+  Result<std::uint64_t> drain(std::chrono::milliseconds timeout);
+  Result<JobStoreStatistics> statistics() const;
   // Why listening has stopped, which happens when the store is poisoned; otherwise unset.
   std::optional<Error> listener_error() const;
 
@@ -192,39 +190,36 @@ class JobStore {
     JobId id{};
     JobDefinition definition;
   };
-  VARVE_NODISCARD Result<std::vector<Result<Insertion>>> insert_all(
-      std::span<const Submission> submissions);
+  Result<std::vector<Result<Insertion>>> insert_all(std::span<const Submission> submissions);
   // Starts up to `max_jobs` ready jobs, and no more than 4096.
-  VARVE_NODISCARD Result<std::vector<JobInfo>> start_many(std::string_view queue_key,
-                                                          std::size_t max_jobs);
+  Result<std::vector<JobInfo>> start_many(std::string_view queue_key, std::size_t max_jobs);
   struct Completion {
     JobId id{};
     std::uint64_t execution = 0;
     Outcome outcome = Outcome::success;
     Failure failure = Failure::returned_error;
   };
-  VARVE_NODISCARD Result<std::vector<Result<JobInfo>>> finish_all(
-      std::span<const Completion> completions);
+  Result<std::vector<Result<JobInfo>>> finish_all(std::span<const Completion> completions);
 
   // Store v2: publishes a new epoch without the expired jobs, whose ids become free again, and
   // deletes the old one. Other calls continue meanwhile, unless the disk is nearly full. After a
   // failure the store continues in its old epoch, unless poisoned() is true. ErrorCode::unsupported
   // for a Store v1.
-  VARVE_NODISCARD Result<Compaction> compact();
+  Result<Compaction> compact();
   // Why the last compaction failed; unset if it succeeded. An automatic compaction reports its
   // failure only here, and is tried again after the log has grown by as much again.
   std::optional<Error> compaction_error() const;
 
   // Seals the active segment and begins the next; ErrorCode::invalid_argument, reason
   // `empty_segment`, if it holds no record. Gives the sealed segment's id.
-  VARVE_NODISCARD Result<std::uint64_t> seal();
+  Result<std::uint64_t> seal();
 
   // What is durable now. These wait while a batch is being written.
-  VARVE_NODISCARD Result<std::optional<JobInfo>> find(const JobId& id) const;
-  VARVE_NODISCARD Result<std::vector<JobInfo>> jobs() const;  // sorted by id
-  VARVE_NODISCARD Result<std::array<std::uint64_t, k_job_states>> states() const;
+  Result<std::optional<JobInfo>> find(const JobId& id) const;
+  Result<std::vector<JobInfo>> jobs() const;  // sorted by id
+  Result<std::array<std::uint64_t, k_job_states>> states() const;
   // When the next scheduled or retryable job becomes due, in milliseconds since 1970.
-  VARVE_NODISCARD Result<std::optional<std::uint64_t>> next_due_ms() const;
+  Result<std::optional<std::uint64_t>> next_due_ms() const;
 
   // How many jobs open() found executing.
   std::uint64_t settled() const;

@@ -54,6 +54,6 @@ struct VerifyReceipt {
 Json to_json(const VerifyReceipt& receipt);
 // The reverse. ErrorCode::invalid_argument, reason "receipt", for text that is no receipt, or whose
 // digest says that it is not the one that was written.
-VARVE_NODISCARD Result<VerifyReceipt> parse_verify_receipt(std::string_view text);
+Result<VerifyReceipt> parse_verify_receipt(std::string_view text);
 
 }  // namespace varve

@@ -15,7 +15,6 @@ def main():
     marked = {number for number, line in enumerate(source.read_text().splitlines(), 1)
               if re.search(r"\S.*// wrong:", line) and not line.startswith("//")}
     done = subprocess.run([compiler, "-std=c++23", "-fsyntax-only", "-Werror=unused-result",
-                           "-DVARVE_WARN_UNUSED_RESULT",
                            "-fmax-errors=0", "-fno-diagnostics-show-caret", "-I", include, source],
                           capture_output=True, text=True, check=False)
     errors = {}

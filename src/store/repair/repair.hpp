@@ -18,8 +18,7 @@
 namespace varve::store {
 
 // With a `format`, the store is taken for one of that format, whatever it looks like.
-VARVE_NODISCARD Result<RepairReport> repair(std::span<const Format* const> formats,
-                                            const std::string& path, const RepairRequest& request,
-                                            std::string_view format = {});
+Result<RepairReport> repair(std::span<const Format* const> formats, const std::string& path,
+                            const RepairRequest& request, std::string_view format = {});
 
 }  // namespace varve::store

@@ -15,11 +15,11 @@
 namespace varve::store {
 
 // "4096", "64K" or "2.5%". Errors: invalid_argument.
-VARVE_NODISCARD Result<MaxLoss> parse_max_loss(const std::string& text);
+Result<MaxLoss> parse_max_loss(const std::string& text);
 
 // Call this before locating a store that is to be replaced: a swap that was killed may have left
 // the store under another name.
-VARVE_NODISCARD Result<void> finish_killed_swap(io::FileSystem& files, const std::string& path);
+Result<void> finish_killed_swap(io::FileSystem& files, const std::string& path);
 
 // A flag with which a salvage keeps records that it would otherwise set aside.
 struct ThoroughSalvage {
@@ -54,9 +54,8 @@ using AnnounceSalvage = std::function<void(const SalvageReport&)>;
 
 // Runs model::salvage_in_place() if `replace` is set, otherwise a SalvageSource, and fails as
 // they do. Ranks the other ways to repair the store (repair_ways.hpp).
-VARVE_NODISCARD Result<Salvaged> salvage(const Format& format, io::FileSystem& files,
-                                         const std::string& path, const SalvageRequest& request,
-                                         bool replace, FindingSink& findings,
-                                         const AnnounceSalvage& announce = {});
+Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std::string& path,
+                         const SalvageRequest& request, bool replace, FindingSink& findings,
+                         const AnnounceSalvage& announce = {});
 
 }  // namespace varve::store

@@ -17,9 +17,8 @@ namespace varve::store {
 Result<RepairPlan> plan_repair(RepairSubject& store, const std::string& path);
 
 // `request.files` is ignored. Errors: see varve::repair().
-VARVE_NODISCARD Result<RepairReport> repair_store(std::span<const Format* const> formats,
-                                                  const Format& format, ErrorWatch& files,
-                                                  const std::string& path,
-                                                  const RepairRequest& request);
+Result<RepairReport> repair_store(std::span<const Format* const> formats, const Format& format,
+                                  ErrorWatch& files, const std::string& path,
+                                  const RepairRequest& request);
 
 }  // namespace varve::store

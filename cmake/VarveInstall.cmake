@@ -89,7 +89,7 @@ configure_package_config_file("${PROJECT_SOURCE_DIR}/cmake/varve-config.cmake.in
                               "${PROJECT_BINARY_DIR}/varve-config.cmake"
                               INSTALL_DESTINATION "${varve_config_dir}")
 write_basic_package_version_file("${PROJECT_BINARY_DIR}/varve-config-version.cmake"
-                                 COMPATIBILITY SameMajorVersion)
+                                 COMPATIBILITY SameMinorVersion)
 install(FILES "${PROJECT_BINARY_DIR}/varve-config.cmake"
               "${PROJECT_BINARY_DIR}/varve-config-version.cmake"
               "${PROJECT_SOURCE_DIR}/cmake/VarveLibraries.cmake"

@@ -16,10 +16,9 @@
  * Where a call fails its other results are set to NULL or left alone. No C++ exception leaves.
  * Callbacks must return normally: they may neither throw nor jump out.
  *
- * Lifecycle: each call says since which version it is there. No name is changed or dropped
- * (docs/reference/library.md); the shared library's SONAME carries the minor version. Values of
- * enumerations are never reused, and option structs only grow at their end; other structs do not
- * change within a minor version. */
+ * Stability: docs/reference/library.md says what a release may change. The shared library's SONAME
+ * carries the minor version. Values of enumerations are never reused, and option structs only grow
+ * at their end; other structs do not change within a minor version. */
 #ifndef VARVE_H
 #define VARVE_H
 

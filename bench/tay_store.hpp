@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "bench/harness.hpp"
-#include "tay/queue/job_engine.hpp"
+#include "tay/queue/engine/job_engine.hpp"
 #include "tay/write/activation.hpp"
 #include "tay/write/initialize.hpp"
 #include "varve/tay.hpp"

@@ -10,8 +10,8 @@
 #include "gateway/refusals.hpp"
 #include "http/http_server.hpp"
 #include "io/descriptor_limit.hpp"
-#include "tay/queue/job_socket.hpp"
-#include "tay/queue/job_wire.hpp"
+#include "tay/queue/server/job_socket.hpp"
+#include "tay/queue/server/job_wire.hpp"
 
 namespace varve::gateway {
 

@@ -16,7 +16,7 @@
 #include "tay/payload/event.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
-#include "tay/queue/job_client.hpp"
+#include "tay/queue/server/job_client.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::gateway {
@@ -291,7 +291,7 @@ JobRoutes::Answer JobRoutes::started(const Call& call) {
   tay::MapFields in(body.value);
   VARVE_ASSIGN(const auto run, run_ids_of(in));
   // With the member `job_id`, the server may offer this worker the job's next attempt if the report
-  // is lost; see (*) in tay/queue/job_protocol.hpp.
+  // is lost; see (*) in tay/queue/server/job_protocol.hpp.
   VARVE_ASSIGN(std::string reply,
                session->report("started", run, Json::object().set("job_id", nullptr)));
   VARVE_ASSIGN(const base::Bytes accepted, tay::accepted_reply(reply));

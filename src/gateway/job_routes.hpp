@@ -15,7 +15,7 @@
 #include "gateway/job_socket_client.hpp"
 #include "gateway/worker_session.hpp"
 #include "http/http.hpp"
-#include "tay/queue/store_presence.hpp"
+#include "tay/queue/server/store_presence.hpp"
 
 namespace varve::gateway {
 

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "base/reasons.hpp"
-#include "tay/queue/job_client.hpp"
-#include "tay/queue/job_socket.hpp"
+#include "tay/queue/server/job_client.hpp"
+#include "tay/queue/server/job_socket.hpp"
 
 namespace varve::gateway {
 

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "base/mutex.hpp"
-#include "tay/queue/owner_connection.hpp"
+#include "tay/queue/server/owner_connection.hpp"
 #include "varve/json.hpp"
 #include "varve/result.hpp"
 

@@ -11,7 +11,7 @@
 #include "http/answers.hpp"
 #include "http/host_policy.hpp"
 #include "http/http_head.hpp"
-#include "tay/queue/job_wire.hpp"
+#include "tay/queue/server/job_wire.hpp"
 
 namespace varve::gateway {
 

@@ -19,7 +19,7 @@
 
 #include "base/mutex.hpp"
 #include "gateway/job_socket_client.hpp"
-#include "tay/queue/job_wire.hpp"
+#include "tay/queue/server/job_wire.hpp"
 
 namespace varve::gateway {
 

@@ -6,7 +6,7 @@ varve_module(tay HOTTEST
 
 # A job's time goes into its syncs, its socket and its worker.
 varve_module(tay_queue WARM
-  FOLDERS queue
+  FOLDERS queue queue/files queue/engine queue/server
   USES base io model engine engine_files engine_repair detect tay)
 
 varve_module(tay_admin COLD

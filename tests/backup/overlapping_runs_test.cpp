@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "engine/backup/backup_name.hpp"
-#include "tay/queue/terms_file.hpp"
+#include "tay/queue/files/terms_file.hpp"
 #include "tests/backup/written_store.hpp"
 #include "tests/support.hpp"
 

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "tay/admin/restore_impact.hpp"
-#include "tay/queue/policy_file.hpp"
+#include "tay/queue/files/policy_file.hpp"
 #include "tests/backup/backed_up_store.hpp"
 #include "varve/arena_consumer.hpp"
 

@@ -9,9 +9,9 @@
 #include "jss/read/note_file.hpp"
 #include "model/common_entries.hpp"
 #include "model/descriptor.hpp"
-#include "tay/queue/hold_file.hpp"
-#include "tay/queue/policy_file.hpp"
-#include "tay/queue/terms_file.hpp"
+#include "tay/queue/files/hold_file.hpp"
+#include "tay/queue/files/policy_file.hpp"
+#include "tay/queue/files/terms_file.hpp"
 #include "tests/backup/backed_up_store.hpp"
 #include "varve/arena_consumer.hpp"
 

@@ -83,7 +83,7 @@ class Release(unittest.TestCase):
             "docs/guide/logs.md": set(),
             "src/tay/README.md": set(),
             "tools/varve/main.cpp": set(),
-            "src/tay/queue/compactor.cpp": TIERS["queue"],
+            "src/tay/queue/engine/compactor.cpp": TIERS["queue"],
             "include/varve/log.h": TIERS["log"],
             "src/store/new.cpp": IN_A_TIER,
             "src/io/new.cpp": IN_A_TIER | {"install:aarch64"},

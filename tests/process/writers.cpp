@@ -5,7 +5,7 @@
 
 #include "base/bytes.hpp"
 #include "tay/payload/job_options.hpp"
-#include "tay/queue/job_client.hpp"
+#include "tay/queue/server/job_client.hpp"
 #include "tests/process/c_writers.hpp"
 #include "tests/store/probe_stores.hpp"
 #include "varve/arena_reader.hpp"

@@ -6,7 +6,7 @@
 #include <ranges>
 
 #include "store/repair/salvage.hpp"
-#include "tay/queue/policy_file.hpp"
+#include "tay/queue/files/policy_file.hpp"
 #include "tests/exhaustive/every_call.hpp"
 #include "tests/repair/fill_stores.hpp"
 

@@ -8,7 +8,7 @@
 
 #include "gateway/job_routes.hpp"
 #include "gateway/refusals.hpp"
-#include "tay/queue/job_wire.hpp"
+#include "tay/queue/server/job_wire.hpp"
 #include "tests/support.hpp"
 #include "varve/tay.hpp"
 

@@ -10,9 +10,9 @@
 #include "io/writer_guard.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
-#include "tay/queue/job_client.hpp"
-#include "tay/queue/job_protocol.hpp"
-#include "tay/queue/policy_file.hpp"
+#include "tay/queue/files/policy_file.hpp"
+#include "tay/queue/server/job_client.hpp"
+#include "tay/queue/server/job_protocol.hpp"
 #include "tay/queue/torn_tail.hpp"
 #include "varve/tay.hpp"
 

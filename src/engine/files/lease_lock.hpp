@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The empty file in a queue's root whose bytes its workers lock for as long as they live; see
-// tay/queue/local_leases.hpp. Those locks belong to the inode, which must stay in the store.
+// tay/queue/files/local_leases.hpp. Those locks belong to the inode, which must stay in the store.
 #pragma once
 
 #include <string_view>

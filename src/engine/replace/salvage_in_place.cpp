@@ -204,8 +204,8 @@ class InPlaceSalvage {
       const io::SplitPath place = io::split_path(io::join(staged, file));
       VARVE_ASSIGN(const auto folder, files_.open_directory(place.parent));
       VARVE_TRY(io::remove_if_present(*folder, place.name));
-      VARVE_TRY(
-          io::remove_if_present(*folder, place.name + ".copy"));  // see tay/queue/policy_file.hpp
+      VARVE_TRY(io::remove_if_present(
+          *folder, place.name + ".copy"));  // see tay/queue/files/policy_file.hpp
       VARVE_TRY(folder->sync());
     }
     return {};

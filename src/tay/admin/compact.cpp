@@ -5,7 +5,7 @@
 #include "io/read_meter.hpp"
 #include "tay/admin/write_steps.hpp"
 #include "tay/commands/append.hpp"
-#include "tay/queue/compactor.hpp"
+#include "tay/queue/engine/compactor.hpp"
 #include "tay/write/epoch_writer.hpp"
 
 namespace varve::tay {

@@ -21,7 +21,7 @@
 #include "tay/admin/shared_segments.hpp"
 #include "tay/codec/entries.hpp"
 #include "tay/payload/v2_records.hpp"
-#include "tay/queue/terms_file.hpp"
+#include "tay/queue/files/terms_file.hpp"
 #include "tay/read/log_collector.hpp"
 #include "tay/state/replay.hpp"
 #include "tay/write/epoch_writer.hpp"

@@ -11,7 +11,7 @@
 #include "tay/codec/objects.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/commands/append.hpp"
-#include "tay/queue/policy_file.hpp"
+#include "tay/queue/files/policy_file.hpp"
 #include "tay/read/discovery.hpp"
 #include "tay/read/v2_root.hpp"
 

@@ -15,8 +15,8 @@
 #include "tay/commands/job_list.hpp"
 #include "tay/commands/scan.hpp"
 #include "tay/payload/job_options.hpp"
-#include "tay/queue/job_client.hpp"
-#include "tay/queue/job_protocol.hpp"
+#include "tay/queue/server/job_client.hpp"
+#include "tay/queue/server/job_protocol.hpp"
 
 namespace varve::tay {
 

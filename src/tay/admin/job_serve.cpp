@@ -8,7 +8,7 @@
 #include "tay/admin/job_lock_wait.hpp"
 #include "tay/admin/write_steps.hpp"
 #include "tay/commands/append.hpp"
-#include "tay/queue/store_presence.hpp"
+#include "tay/queue/server/store_presence.hpp"
 #include "tay/queue/torn_tail.hpp"
 #include "varve/tay.hpp"
 

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "tay/admin/salvage_from_backup.hpp"
-#include "tay/queue/hold_file.hpp"
+#include "tay/queue/files/hold_file.hpp"
 #include "varve/consequence.hpp"
 
 namespace varve::tay {

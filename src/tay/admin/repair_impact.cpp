@@ -12,9 +12,9 @@
 #include "model/make_finding.hpp"
 #include "tay/admin/salvage_from_backup.hpp"
 #include "tay/payload/v2_records.hpp"
-#include "tay/queue/error_log.hpp"
-#include "tay/queue/policy_file.hpp"
-#include "tay/queue/terms_file.hpp"
+#include "tay/queue/files/error_log.hpp"
+#include "tay/queue/files/policy_file.hpp"
+#include "tay/queue/files/terms_file.hpp"
 #include "tay/read/v2_root.hpp"
 
 namespace varve::tay {

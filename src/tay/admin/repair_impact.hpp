@@ -8,15 +8,15 @@
 //   none follows the last hole                         may run again
 //   otherwise                                          is as it was
 //
-// The option `hold` puts the first two kinds on hold (queue/hold_file.hpp). A job that only records
-// which are left out name vanishes, and so may one job for each lost record.
+// The option `hold` puts the first two kinds on hold (queue/files/hold_file.hpp). A job that only
+// records which are left out name vanishes, and so may one job for each lost record.
 #pragma once
 
 #include <map>
 #include <optional>
 
 #include "tay/admin/affected_jobs.hpp"
-#include "tay/queue/hold_file.hpp"
+#include "tay/queue/files/hold_file.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/sequence_gaps.hpp"
 #include "varve/salvage.hpp"

@@ -13,8 +13,8 @@
 #include "tay/admin/salvage_retention.hpp"
 #include "tay/admin/write_steps.hpp"
 #include "tay/commands/append.hpp"
-#include "tay/queue/hold_file.hpp"
-#include "tay/queue/policy_file.hpp"
+#include "tay/queue/files/hold_file.hpp"
+#include "tay/queue/files/policy_file.hpp"
 #include "tay/read/v2_root.hpp"
 #include "tay/write/epoch_writer.hpp"
 

@@ -2,7 +2,7 @@
 #include "tay/admin/restored_policies.hpp"
 
 #include "tay/admin/salvaged_terms.hpp"
-#include "tay/queue/policy_file.hpp"
+#include "tay/queue/files/policy_file.hpp"
 
 namespace varve::tay {
 

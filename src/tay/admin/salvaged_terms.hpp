@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "engine/backup/intent.hpp"
-#include "tay/queue/terms_file.hpp"
+#include "tay/queue/files/terms_file.hpp"
 #include "tay/read/examine.hpp"
 
 namespace varve::tay {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "tay/format_options.hpp"
-#include "tay/queue/job_engine.hpp"
+#include "tay/queue/engine/job_engine.hpp"
 
 namespace varve::tay {
 

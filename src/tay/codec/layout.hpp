@@ -15,13 +15,14 @@ inline constexpr std::uint64_t k_u64_max = std::numeric_limits<std::uint64_t>::m
 inline constexpr std::uint64_t k_time_max = k_u64_max >> 1;
 
 // Section 3: the data directory.
-inline constexpr std::string_view k_errors_name = ".varve-errors";  // see queue/error_log.hpp
+inline constexpr std::string_view k_errors_name = ".varve-errors";  // see queue/files/error_log.hpp
 inline constexpr std::string_view k_errors_stage_name = ".varve-errors.tmp";
-inline constexpr std::string_view k_policies_name = ".varve-policies";  // see queue/policy_file.hpp
+inline constexpr std::string_view k_policies_name =
+    ".varve-policies";  // see queue/files/policy_file.hpp
 inline constexpr std::string_view k_policies_stage_name = ".varve-policies.tmp";
-inline constexpr std::string_view k_holds_name = ".varve-held";  // see queue/hold_file.hpp
+inline constexpr std::string_view k_holds_name = ".varve-held";  // see queue/files/hold_file.hpp
 inline constexpr std::string_view k_holds_stage_name = ".varve-held.tmp";
-inline constexpr std::string_view k_terms_name = ".varve-terms";  // see queue/terms_file.hpp
+inline constexpr std::string_view k_terms_name = ".varve-terms";  // see queue/files/terms_file.hpp
 inline constexpr std::string_view k_terms_copy_name = ".varve-terms.copy";
 inline constexpr std::string_view k_terms_stage_name = ".varve-terms.tmp";
 // What a crash leaves of the replacement of one of these files, and the next one removes.

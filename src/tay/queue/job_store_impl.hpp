@@ -13,9 +13,9 @@
 #include "base/mutex.hpp"
 #include "io/group_commit.hpp"
 #include "io/writer_guard.hpp"
-#include "tay/queue/compactor.hpp"
-#include "tay/queue/job_listener.hpp"
-#include "tay/queue/scheduler.hpp"
+#include "tay/queue/engine/compactor.hpp"
+#include "tay/queue/engine/scheduler.hpp"
+#include "tay/queue/server/job_listener.hpp"
 #include "varve/tay.hpp"
 
 namespace varve::tay {

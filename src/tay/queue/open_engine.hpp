@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "tay/queue/job_engine.hpp"
+#include "tay/queue/engine/job_engine.hpp"
 #include "varve/tay.hpp"
 
 namespace varve::tay {

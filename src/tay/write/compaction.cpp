@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The writer's part in a compaction (queue/compactor.hpp): continuing in the new epoch.
+// The writer's part in a compaction (queue/engine/compactor.hpp): continuing in the new epoch.
 #include <utility>
 
 #include "base/ensure.hpp"

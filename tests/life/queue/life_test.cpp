@@ -6,7 +6,7 @@
 #include <format>
 
 #include "base/format.hpp"
-#include "tay/queue/policy_file.hpp"
+#include "tay/queue/files/policy_file.hpp"
 #include "tay/read/v2_root.hpp"
 #include "tests/life/life_plan.hpp"
 #include "tests/life/life_repair.hpp"

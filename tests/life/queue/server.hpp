@@ -6,8 +6,8 @@
 #include <array>
 
 #include "tay/admin/write_steps.hpp"
-#include "tay/queue/compactor.hpp"
-#include "tay/queue/job_protocol.hpp"
+#include "tay/queue/engine/compactor.hpp"
+#include "tay/queue/server/job_protocol.hpp"
 #include "varve/tay.hpp"
 
 namespace varve::test {

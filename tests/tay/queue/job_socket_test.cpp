@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Whom the further sockets of a store's owner admit. tests/queue/test_access.py has real users.
-#include "tay/queue/job_socket.hpp"
+#include "tay/queue/server/job_socket.hpp"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

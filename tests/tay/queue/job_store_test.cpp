@@ -10,7 +10,7 @@
 #include <set>
 #include <thread>
 
-#include "tay/queue/job_engine.hpp"
+#include "tay/queue/engine/job_engine.hpp"
 #include "tests/tay/stores.hpp"
 #include "varve/tay.hpp"
 

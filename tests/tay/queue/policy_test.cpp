@@ -2,7 +2,7 @@
 // The policies of a JobStore's queues, by a clock that the test moves.
 #include <gmock/gmock.h>
 
-#include "tay/queue/policy_file.hpp"
+#include "tay/queue/files/policy_file.hpp"
 #include "tests/tay/crash_checks.hpp"
 #include "tests/tay/queue_fixtures.hpp"
 

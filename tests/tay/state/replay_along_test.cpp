@@ -3,7 +3,7 @@
 // segments, they must see the jobs that recovery sees, and say of a wrong event what replay says.
 #include "tay/state/replay_along.hpp"
 
-#include "tay/queue/job_engine.hpp"
+#include "tay/queue/engine/job_engine.hpp"
 #include "tay/read/examine.hpp"
 #include "tests/tay/stores.hpp"
 

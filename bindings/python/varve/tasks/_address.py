@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Finding the socket of a store's server; src/tay/queue/job_socket.hpp describes the search."""
+"""Finding the socket of a store's server; src/tay/queue/server/job_socket.hpp describes the search."""
 import contextlib
 import fcntl
 import os

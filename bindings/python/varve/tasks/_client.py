@@ -93,7 +93,7 @@ class Connection:
     """To the owner of a store. Raises OSError if there is none, or when it goes, and QueueError if
     waiting cannot help. With `slots`, it is a worker's, and gets jobs only while it sends
     heartbeats. With `stops_jobs`, the worker can end the functions of those jobs. With
-    `wants_lease_lock`, `lease_lock` is the file of src/tay/queue/local_leases.hpp, if the server
+    `wants_lease_lock`, `lease_lock` is the file of src/tay/queue/files/local_leases.hpp, if the server
     passes one. For one thread at a time."""
 
     def __init__(self, address: Destination, timeout: float, slots: int = 0,

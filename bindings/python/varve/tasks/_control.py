@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The connection of a worker's main thread, which speaks for the worker as a whole.
 
-It declares the code's schedules for as long as it lasts (src/tay/queue/worker_schedules.hpp),
-learns which jobs are to be stopped, and explains failures (src/tay/queue/job_attempts.cpp)."""
+It declares the code's schedules for as long as it lasts (src/tay/queue/server/worker_schedules.hpp),
+learns which jobs are to be stopped, and explains failures (src/tay/queue/server/job_attempts.cpp)."""
 import collections
 import contextlib
 import os

@@ -2,7 +2,7 @@
 """The connection of a slot, which outlasts its server if that grants a local lease.
 
 Such a lease lasts while this process locks its byte in a file that the server has passed to it; see
-src/tay/queue/local_leases.hpp. Nothing here is therefore urgent: a job may hold the GIL, or the
+src/tay/queue/files/local_leases.hpp. Nothing here is therefore urgent: a job may hold the GIL, or the
 worker be paused, for any time. Until a server is back, requests wait in the Lease.
 
 A server of an earlier release grants none, and on another machine the Relay holds the lease. The

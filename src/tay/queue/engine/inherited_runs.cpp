@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The runs that outlast their server, because a worker holds a lease on them.
+//
+// 1. Before the first timed lease is granted, a synced note says how long such leases may be. A
+//    local lease needs no such note, because the kernel shows it (local_leases.hpp).
+// 2. While there may be leases, each run gets a note of its owner. These are not synced, which
+// would
+//    double the syncs of a busy queue.
+// 3. The next engine keeps a run `executing` until its worker claims it, or its owner is gone:
+//
+//      the note names            the owner is gone
+//      a worker without a lease  at once
+//      a local lease             when no process holds that
+//      a timed lease             after the longest lease
+//      nothing, being lost       after the longest lease, and when every local lease that is still
+//                                held has claimed its runs
+//
+// 4. A function may outlive its run in the log, as after a cancellation. A second note then keeps
+//    its job from starting, and its lock from being free, by the same table.
+#include <tuple>
+
+#include "tay/queue/engine/job_engine.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+// The last number of the notes `run_owner` and `function_owner`.
+constexpr std::uint64_t k_owner_interrupted_flag = 1;
+constexpr std::uint64_t k_owner_local_flag = 2;
+constexpr std::uint64_t k_owner_stops_jobs_flag = 4;
+constexpr unsigned k_owner_process_shift = 32;
+
+std::uint64_t flags_of(const RunOwner& owner) {
+  return (owner.interrupted ? k_owner_interrupted_flag : 0) |
+         (owner.is_local ? k_owner_local_flag : 0) |
+         (owner.stops_jobs ? k_owner_stops_jobs_flag : 0) |
+         std::uint64_t{owner.process_id} << k_owner_process_shift;
+}
+
+RunOwner noted_owner(std::uint64_t lease, std::uint64_t number, std::uint64_t flags) {
+  return {lease,
+          number,
+          (flags & k_owner_interrupted_flag) != 0,
+          (flags & k_owner_local_flag) != 0,
+          (flags & k_owner_stops_jobs_flag) != 0,
+          static_cast<std::uint32_t>(flags >> k_owner_process_shift)};
+}
+
+}  // namespace
+
+void JobEngine::load_leases() {
+  const auto longest = errors_.find_times(NoteType::longest_lease, {});
+  longest_lease_ms_ = longest.empty() ? 0 : longest.front();
+  timed_leases_end_ms_ = longest_lease_ms_ == 0 ? 0 : elapsed_ms() + longest_lease_ms_;
+  expects_local_leases_ = lease_probe_(1, k_local_leases_end);
+  for (const Id& id : errors_.keys_of(NoteType::function_owner)) {
+    const auto noted = errors_.find_times(NoteType::function_owner, id);
+    const RunOwner owner =
+        noted.empty() ? RunOwner() : noted_owner(noted[0], 0, noted.size() > 1 ? noted[1] : 0);
+    if (owner.lease != 0 && may_return(owner)) {
+      inherited_functions_.emplace(id, owner);
+    } else {
+      errors_.forget(NoteType::function_owner, id);
+    }
+  }
+}
+
+Result<void> JobEngine::expect_lease(std::uint64_t lease_ms) {
+  if (lease_ms <= longest_lease_ms_) {
+    return {};
+  }
+  VARVE_TRY(errors_.put_times(NoteType::longest_lease, {}, {lease_ms}));
+  VARVE_TRY(errors_.sync());
+  longest_lease_ms_ = lease_ms;
+  return {};
+}
+
+void JobEngine::expect_no_lease() {
+  if (longest_lease_ms_ != 0 && !has_inheritance()) {
+    longest_lease_ms_ = 0;
+    std::ignore = errors_.put_times(NoteType::longest_lease, {}, {0});
+  }
+}
+
+void JobEngine::note_owner(Index index, const RunOwner& owner) {
+  if (longest_lease_ms_ == 0 && !expects_local_leases_) {
+    return;
+  }
+  const Job& started = job(index);
+  std::ignore =
+      errors_.put_times(NoteType::run_owner, started.id,
+                        {started.attempted_at, owner.lease, owner.number, flags_of(owner)});
+  // Already now, because the job may be cancelled while no server runs.
+  if (lock_of(started) != nullptr) {
+    note_function(started.id, owner);
+  }
+}
+
+void JobEngine::note_function(const Id& id, const RunOwner& owner) {
+  if (owner.lease != 0) {
+    std::ignore = errors_.put_times(NoteType::function_owner, id, {owner.lease, flags_of(owner)});
+  }
+}
+
+bool JobEngine::may_return(const RunOwner& owner) {
+  if (owner.is_local) {
+    return is_lease_held(owner.lease);
+  }
+  if (elapsed_ms() < timed_leases_end_ms_) {
+    return true;
+  }
+  if (owner.lease != 0) {
+    return false;
+  }
+  // The owner is unknown, so any lease between those that have resumed may have the run.
+  std::uint64_t from = 1;
+  for (const std::uint64_t resumed : resumed_leases_) {
+    if (lease_probe_(from, resumed)) {
+      return true;
+    }
+    from = resumed + 1;
+  }
+  return lease_probe_(from, k_local_leases_end);
+}
+
+bool JobEngine::inherit(const Job& one) {
+  RunOwner owner;
+  if (const auto noted = errors_.find_times(NoteType::run_owner, one.id);
+      noted.size() == 4 && noted[0] == one.attempted_at) {
+    owner = noted_owner(noted[1], noted[2], noted[3]);
+    if (owner.lease == 0) {
+      return false;
+    }
+  }
+  if (!may_return(owner)) {
+    return false;
+  }
+  inherited_.emplace(one.id, owner);
+  return true;
+}
+
+void JobEngine::end_inherited_functions(const std::function<bool(const RunOwner&)>& has_ended) {
+  for (auto next = inherited_functions_.begin(); next != inherited_functions_.end();) {
+    if (const auto [id, owner] = *next++; has_ended(owner)) {
+      inherited_functions_.erase(id);
+      set_in_use(id, in_use_.contains(id));  // which frees the job, unless it was claimed
+    }
+  }
+}
+
+void JobEngine::note_resumption(std::uint64_t lease) {
+  if (!inherited_.empty() && lease < k_local_leases_end) {
+    resumed_leases_.insert(lease);
+  }
+  end_inherited_functions([lease](const RunOwner& owner) { return owner.lease == lease; });
+}
+
+Result<void> JobEngine::end_abandoned_runs() {
+  if (!has_inheritance() || elapsed_ms() < check_owners_at_ms_) {
+    return {};
+  }
+  const std::uint64_t now = elapsed_ms();
+  // Thousands of async jobs may share one lease.
+  std::map<std::uint64_t, bool> gone;
+  const auto is_gone = [&](const RunOwner& owner) {
+    const auto [known, is_new] = gone.try_emplace(owner.lease);
+    if (is_new) {
+      known->second = !may_return(owner);
+    }
+    return known->second;
+  };
+  for (auto next = inherited_.begin(); next != inherited_.end();) {
+    if (const auto [id, owner] = *next++; is_gone(owner)) {
+      // An executing job never expires, so it is still in the table.
+      const Index index = jobs_.index_of(id).value();
+      VARVE_TRY(finish(index, run_name(job(index)), crash_outcome_, Failure::died));
+    }
+  }
+  end_inherited_functions(is_gone);
+  check_owners_at_ms_ = now + k_lease_probe_interval_ms;
+  if (now < timed_leases_end_ms_) {
+    check_owners_at_ms_ = std::min(check_owners_at_ms_, timed_leases_end_ms_);
+  }
+  return {};
+}
+
+}  // namespace varve::tay

@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Which of a JobEngine's jobs runs next.
+#include <algorithm>
+#include <limits>
+
+#include "tay/queue/engine/job_engine.hpp"
+
+namespace varve::tay {
+
+bool JobEngine::is_listed(const Job& job) const {
+  return job.state != JobState::available ||
+         (!is_in_use(job.id) && !is_on_hold(holds_, job) && is_admitted(job));
+}
+
+ReadyIndex JobEngine::make_index(ReadyIndex::Kind kind, std::optional<bool> long_lists) const {
+  ReadyIndex out(kind);
+  const auto is_offered = [this](Index index) {
+    const std::string* const key =
+        job(index).state == JobState::available ? lock_of(job(index)) : nullptr;
+    return key == nullptr || std::ranges::count(locks_.candidates(*key), index) != 0;
+  };
+  for (Index i = 0; i < jobs_.size(); ++i) {
+    if ((!long_lists || has_long_list(job(i)) == *long_lists) && is_listed(job(i)) &&
+        is_offered(i)) {
+      out.add(jobs_.jobs(), i);
+    }
+  }
+  return out;
+}
+
+void JobEngine::enter_indexes(Index index) {
+  for (std::optional<ReadyIndex>* one :
+       {&waiting_, &by_queue_, has_long_list(job(index)) ? &long_by_worker_ : &by_worker_}) {
+    if (*one) {
+      (*one)->add(jobs_.jobs(), index);
+    }
+  }
+}
+
+void JobEngine::leave_indexes(Index index) {
+  for (std::optional<ReadyIndex>* one : {&waiting_, &by_queue_, &by_worker_, &long_by_worker_}) {
+    if (*one) {
+      (*one)->remove(jobs_.jobs(), index);
+    }
+  }
+}
+
+void JobEngine::list(Index index) {
+  const bool is_first = keeps_its_turn(job(index));
+  if (is_first) {
+    const std::string& key = *lock_of(job(index));
+    change_lock(key, [&] { locks_.reserve(key, {job(index), index, false, true}); });
+  }
+  if (const std::uint64_t due = due_ms(job(index)); due != job(index).eligible_at) {
+    deferred_.emplace(due, index);
+    deferred_until_.emplace(index, due);
+    return;
+  }
+  const Job& one = job(index);
+  if (!is_listed(one)) {
+    return;
+  }
+  const JobTerms* const terms = one.state == JobState::available ? terms_->find(one) : nullptr;
+  if (terms != nullptr && may_expire(one, *terms)) {
+    start_deadlines_.emplace(terms->expires_at_ms, index);
+  }
+  if (terms != nullptr && !terms->lock.empty()) {
+    const LockTable::Waiter waiter(one, index, has_long_list(one), is_first);
+    change_lock(terms->lock, [&] { locks_.add(terms->lock, waiter); });
+  } else {
+    enter_indexes(index);
+  }
+}
+
+void JobEngine::unlist(Index index) {
+  if (const auto until = deferred_until_.extract(index)) {
+    deferred_.erase({until.mapped(), index});
+  }
+  const Job& one = job(index);
+  const std::string* const reserved = locks_.reserved_by(index);
+  const bool is_first = reserved != nullptr;
+  if (is_first) {
+    change_lock(std::string(*reserved), [&] { locks_.end_reservation(index); });
+  }
+  const JobTerms* const terms = one.state == JobState::available ? terms_->find(one) : nullptr;
+  if (terms != nullptr) {
+    start_deadlines_.erase({terms->expires_at_ms, index});
+  }
+  if (terms != nullptr && !terms->lock.empty()) {
+    const LockTable::Waiter waiter(one, index, has_long_list(one), is_first);
+    change_lock(terms->lock, [&] { locks_.remove(terms->lock, waiter); });
+  } else {
+    leave_indexes(index);
+  }
+}
+
+void JobEngine::set_in_use(const Id& id, bool is_used) {
+  if (is_used) {
+    in_use_.insert(id);
+  } else {
+    in_use_.erase(id);
+    if (const Job* const one = jobs_.find(id);
+        one == nullptr || one->state != JobState::executing) {
+      const std::uint64_t now = elapsed_ms();
+      for (auto& [queue, gate] : gates_) {  // a job that has expired no longer names its queue
+        gate.end(id, now);
+      }
+    }
+    release_if_ended(id);
+  }
+  if (const auto index = jobs_.index_of(id)) {
+    unlist(*index);
+    list(*index);
+  }
+}
+
+const ReadyIndex& JobEngine::by_queue() {
+  if (!by_queue_) {
+    by_queue_ = make_index(ReadyIndex::Kind::by_queue);
+  }
+  return *by_queue_;
+}
+
+// Queues get groups of their own only once they must be distinguished.
+const ReadyIndex& JobEngine::by_worker(bool and_queue) {
+  const auto kind = and_queue ? ReadyIndex::Kind::by_worker_and_queue : ReadyIndex::Kind::by_worker;
+  if (!by_worker_ || (and_queue && by_worker_->kind() != kind)) {
+    by_worker_ = make_index(kind, false);
+    long_by_worker_ = make_index(kind, true);
+  }
+  return *by_worker_;
+}
+
+void JobEngine::index_by_worker(bool queues_take_turns) {
+  queues_take_turns_ = queues_take_turns;
+  by_worker(queues_take_turns || !gates_.empty());
+}
+
+std::uint64_t JobEngine::oldest_ready_ms() {
+  std::uint64_t out = k_nil;
+  const auto consider = [&](Index index) {
+    if (const QueueGate* const gate = gate_of(job(index));
+        gate == nullptr || !gate->policy().paused) {
+      out = std::min(out, job(index).eligible_at);
+    }
+  };
+  if (by_worker_) {
+    std::ranges::for_each(first_ready_of_each(!gates_.empty()), consider);
+  } else {
+    by_queue().for_each_first(0, k_u64_max, consider);
+  }
+  return out;
+}
+
+std::optional<std::pair<std::uint64_t, JobEngine::Index>> JobEngine::first_waiting() const {
+  const auto first = waiting_->first(0, 0);
+  if (!deferred_.empty() && (!first || deferred_.begin()->first < job(*first).eligible_at)) {
+    return *deferred_.begin();
+  }
+  return first ? std::optional(std::pair(job(*first).eligible_at, *first)) : std::nullopt;
+}
+
+Result<std::optional<JobEngine::Index>> JobEngine::next_ready(std::string_view queue_key) {
+  VARVE_TRY(make_due_available());
+  VARVE_TRY(forfeit_expired());
+  const auto queue = jobs_.text_index(queue_key);
+  const auto first = queue ? by_queue().first(*queue, *queue) : std::nullopt;
+  return first && start_wait_ms(job(*first)) == 0 ? first : std::nullopt;
+}
+
+std::optional<std::uint64_t> JobEngine::idle_ms(std::string_view queue_key) {
+  const auto queue = jobs_.text_index(queue_key);
+  const auto first = queue ? by_queue().first(*queue, *queue) : std::nullopt;
+  const std::uint64_t wait = first ? start_wait_ms(job(*first)) : k_nil;
+  return wait == k_nil ? idle_ms() : sooner(wait, idle_ms());
+}
+
+std::vector<JobEngine::Index> JobEngine::first_ready_of_each(bool and_queue) {
+  std::vector<Index> out;
+  const auto take = [&out](Index index) { out.push_back(index); };
+  by_worker(and_queue).for_each_first(0, k_u64_max, take);
+  long_by_worker_->for_each_first(0, k_u64_max, take);
+  return out;
+}
+
+bool JobEngine::may_run(const JobDemand& demand, const Job& one) {
+  return (demand.all_tasks || demand.tasks.contains(jobs_.text(one.worker))) &&
+         (demand.queues.empty() || demand.queues.contains(jobs_.text(one.queue))) &&
+         (demand.takes_long_lists || !has_long_list(one)) && start_wait_ms(one) == 0 &&
+         !is_locked_out(one) && is_admitted(one);
+}
+
+std::optional<JobEngine::Index> JobEngine::first_ready_for(const JobDemand& demand) {
+  const bool queues_differ = !gates_.empty() || !demand.queues.empty();
+  const ReadyIndex& ready = by_worker(queues_differ);
+  const std::uint32_t next_queue = demand.last_queue + 1;
+  const auto rank = [&](const Job& one) {
+    const QueueGate* const gate = gate_of(one);
+    // The difference wraps around, which puts the queues before `next_queue` last.
+    return std::pair(-std::int64_t{gate != nullptr ? gate->policy().priority : 0},
+                     queues_take_turns_ ? one.queue - next_queue : 0);
+  };
+  const auto precedes = [&](const Job& a, const Job& b) {
+    return rank(a) != rank(b) ? rank(a) < rank(b) : runs_before(a, b);
+  };
+  std::optional<Index> best;
+  const auto consider = [&](std::optional<Index> index) {
+    if (index && (!best || precedes(job(*index), job(*best))) && may_run(demand, job(*index))) {
+      best = index;
+    }
+  };
+  long_by_worker_->for_each_first(0, k_u64_max, consider);
+  if (demand.all_tasks) {
+    ready.for_each_first(0, k_u64_max, consider);
+    return best;
+  }
+  for (const std::string& key : demand.tasks) {
+    const auto worker = jobs_.text_index(key);
+    if (!worker) {
+      continue;
+    }
+    const std::uint64_t low = ReadyIndex::group(*worker, 0);
+    const std::uint64_t high =
+        ReadyIndex::group(*worker, std::numeric_limits<std::uint32_t>::max());
+    if (queues_take_turns_ && !queues_differ) {  // then only these two can be next
+      consider(ready.first(ReadyIndex::group(*worker, next_queue), high));
+      consider(ready.first(low, high));
+    } else {
+      ready.for_each_first(low, high, consider);
+    }
+  }
+  return best;
+}
+
+}  // namespace varve::tay

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The rules that a JobEngine adds to the format's: policies of queues, holds, retries, unique keys.
+#include <algorithm>
+#include <tuple>
+
+#include "base/ensure.hpp"
+#include "tay/payload/job_options.hpp"
+#include "tay/queue/engine/job_engine.hpp"
+#include "tay/queue/files/policy_file.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+// Stored ids depend on both. A random id that has the mark by chance costs only its index entry.
+constexpr std::byte k_keyed_id_mark{0x6b};
+constexpr std::ptrdiff_t k_keyed_id_prefix_bytes = 10;
+
+}  // namespace
+
+Id keyed_job_id(std::string_view task, std::string_view key, const Id& random) {
+  Id out = random;
+  const Id digest = derived_job_id("unique", std::string(task) + '\0' + std::string(key));
+  std::copy_n(digest.begin(), k_keyed_id_prefix_bytes, out.begin());
+  out.front() = k_keyed_id_mark;
+  return out;
+}
+
+void JobEngine::track_key(const Job& one) {
+  if (one.id.front() != k_keyed_id_mark) {
+    return;
+  }
+  if (is_terminal(one.state)) {
+    keyed_.erase(one.id);
+  } else {
+    keyed_.insert(one.id);
+  }
+}
+
+std::optional<JobEngine::Index> JobEngine::live_job_with_key(const Id& id) const {
+  Id lowest{};
+  std::copy_n(id.begin(), k_keyed_id_prefix_bytes, lowest.begin());
+  const auto found = keyed_.lower_bound(lowest);
+  const bool matches = found != keyed_.end() &&
+                       std::equal(id.begin(), id.begin() + k_keyed_id_prefix_bytes, found->begin());
+  return matches ? jobs_.index_of(*found) : std::nullopt;
+}
+
+const QueueGate* JobEngine::gate_of(const Job& one) const {
+  const auto found = gates_.find(jobs_.text(one.queue));
+  return found != gates_.end() ? &found->second : nullptr;
+}
+
+// k_nil if no time is known.
+std::uint64_t JobEngine::start_wait_ms(const Job& one) {
+  const QueueGate* const gate = gate_of(one);
+  const std::uint64_t at = gate != nullptr ? gate->opens_at(one.id) : 0;
+  return at == 0 || at == k_nil ? at : at - std::min(at, elapsed_ms());
+}
+
+std::optional<std::uint64_t> JobEngine::rate_wait_ms(std::uint64_t time) const {
+  std::optional<std::uint64_t> out;
+  for (const auto& [queue, gate] : gates_) {
+    if (const std::uint64_t at = gate.opens_at(); at > time && at != k_nil) {
+      out = sooner(out, at - time);
+    }
+  }
+  return out;
+}
+
+std::uint64_t JobEngine::due_ms(const Job& one) const {
+  if (one.state != JobState::retryable) {
+    return one.eligible_at;
+  }
+  const QueueGate* const gate = gate_of(one);
+  return retry_due_ms(one, gate != nullptr ? &gate->policy() : nullptr, errors_);
+}
+
+Result<void> JobEngine::retry_in(Index index, std::uint64_t wait_ms) {
+  const Job& one = job(index);
+  VARVE_ENSURE(one.state == JobState::retryable);
+  VARVE_TRY(errors_.put_times(NoteType::retry, one.id,
+                              {one.eligible_at, std::min(now_ms() + wait_ms, k_time_max)}));
+  unlist(index);
+  list(index);
+  return {};
+}
+
+// A new gate learns of recent runs from the jobs, so that a restart does not renew a rate.
+void JobEngine::apply_policies(const QueuePolicies& policies) {
+  for (const auto& [queue, policy] : policies) {
+    gates_.erase(queue);
+    if (policy != QueuePolicy()) {
+      gates_.emplace(queue, policy);
+    }
+  }
+  const std::uint64_t now = now_ms();
+  const std::uint64_t elapsed = elapsed_ms();
+  for (Index i = 0; i < jobs_.size(); ++i) {
+    const Job& one = job(i);
+    if (one.state == JobState::retryable) {
+      unlist(i);
+      list(i);
+    }
+    const auto gate = one.attempted_at != k_nil ? gates_.find(jobs_.text(one.queue)) : gates_.end();
+    if (gate != gates_.end() && policies.contains(gate->first)) {
+      gate->second.start(one.id, elapsed, now - std::min(now, one.attempted_at));
+      if (one.state != JobState::executing && !in_use_.contains(one.id)) {
+        gate->second.end(one.id, elapsed);
+      }
+    }
+  }
+  ++policy_changes_;
+}
+
+Result<void> JobEngine::load_policies() {
+  std::ignore = errors_.load(&jobs_);  // reported when an error is to be stored
+  load_leases();
+  VARVE_ASSIGN(const QueuePolicies stored, read_policies(writer_.owner().root()));
+  VARVE_ASSIGN(holds_, read_holds(writer_.owner().root()));
+  // Neither is needed to run, so a failure leaves them to the next writer.
+  std::ignore = renew_copied_file(writer_.owner().root(), k_policies_name, k_policies_stage_name);
+  std::ignore = renew_copied_file(writer_.owner().root(), k_holds_name, k_holds_stage_name);
+  VARVE_ENSURE(!by_queue_ && !by_worker_);  // they would offer the held jobs
+  apply_policies(stored);
+  apply_gates();
+  return load_terms();
+}
+
+Result<void> JobEngine::release_holds(std::span<const Index> jobs) {
+  Holds rest = holds_;
+  std::erase_if(rest, [this](const auto& hold) { return jobs_.find(hold.first) == nullptr; });
+  for (const Index index : jobs) {
+    rest.erase(job(index).id);
+  }
+  VARVE_TRY(writer_.owner().check());
+  VARVE_TRY(write_holds(writer_.owner().root(), rest));
+  holds_ = std::move(rest);
+  ++policy_changes_;  // wakes the callers that wait for a job
+  for (const Index index : jobs) {
+    unlist(index);
+    list(index);
+  }
+  apply_gates();
+  return {};
+}
+
+QueuePolicies JobEngine::policies() const {
+  QueuePolicies out;
+  for (const auto& [queue, gate] : gates_) {
+    out.emplace(queue, gate.policy());
+  }
+  return out;
+}
+
+Result<void> JobEngine::set_policy(const std::string& queue, const QueuePolicy& policy) {
+  VARVE_TRY(check_policy(queue, policy));
+  QueuePolicies all = policies();
+  const bool changes = std::exchange(all[queue], policy) != policy;
+  if (policy == QueuePolicy()) {
+    all.erase(queue);
+  }
+  // Written even if it is unchanged, because a failed call may have left another one in the file.
+  VARVE_TRY(writer_.owner().check());
+  VARVE_TRY(write_policies(writer_.owner().root(), all));
+  if (changes) {
+    apply_policies({{queue, policy}});
+  }
+  return {};
+}
+
+}  // namespace varve::tay

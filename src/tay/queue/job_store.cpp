@@ -109,12 +109,12 @@ Result<JobInfo> JobStore::Impl::change_job(const JobId& id, Change how) {
 Result<void> JobStore::Impl::commit(std::span<JobOperation* const> batch) {
   return change([&] {
     mutex.assume_held();
-    const std::size_t in_use = engine.in_use().size();
+    const std::size_t in_use = engine.runs().jobs_in_use();
     const std::uint64_t before = engine.writer().next_sequence();
     const std::uint64_t policy_changes = engine.policy_changes();
     auto done = perform_all(batch);
     const bool has_news = !done || engine.writer().next_sequence() != before ||
-                          engine.in_use().size() != in_use ||
+                          engine.runs().jobs_in_use() != in_use ||
                           engine.policy_changes() != policy_changes;
     if (done) {
       guard.after_commit([this] {

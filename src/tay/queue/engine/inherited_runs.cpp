@@ -4,8 +4,7 @@
 // 1. Before the first timed lease is granted, a synced note says how long such leases may be. A
 //    local lease needs no such note, because the kernel shows it (local_leases.hpp).
 // 2. While there may be leases, each run gets a note of its owner. These are not synced, which
-// would
-//    double the syncs of a busy queue.
+//    would double the syncs of a busy queue.
 // 3. The next engine keeps a run `executing` until its worker claims it, or its owner is gone:
 //
 //      the note names            the owner is gone
@@ -25,7 +24,7 @@ namespace varve::tay {
 
 namespace {
 
-// The last number of the notes `run_owner` and `function_owner`.
+// The `flags` of a RunOwnerNote and a FunctionOwnerNote.
 constexpr std::uint64_t k_owner_interrupted_flag = 1;
 constexpr std::uint64_t k_owner_local_flag = 2;
 constexpr std::uint64_t k_owner_stops_jobs_flag = 4;
@@ -50,16 +49,14 @@ RunOwner noted_owner(std::uint64_t lease, std::uint64_t number, std::uint64_t fl
 }  // namespace
 
 void JobEngine::load_leases() {
-  const auto longest = errors_.find_times(NoteType::longest_lease, {});
-  longest_lease_ms_ = longest.empty() ? 0 : longest.front();
+  longest_lease_ms_ = errors_.find_note<LongestLeaseNote>({}).value_or(LongestLeaseNote()).lease_ms;
   timed_leases_end_ms_ = longest_lease_ms_ == 0 ? 0 : elapsed_ms() + longest_lease_ms_;
   expects_local_leases_ = lease_probe_(1, k_local_leases_end);
   for (const Id& id : errors_.keys_of(NoteType::function_owner)) {
-    const auto noted = errors_.find_times(NoteType::function_owner, id);
-    const RunOwner owner =
-        noted.empty() ? RunOwner() : noted_owner(noted[0], 0, noted.size() > 1 ? noted[1] : 0);
+    const auto noted = errors_.find_note<FunctionOwnerNote>(id);
+    const RunOwner owner = noted ? noted_owner(noted->lease, 0, noted->flags) : RunOwner();
     if (owner.lease != 0 && may_return(owner)) {
-      inherited_functions_.emplace(id, owner);
+      runs_.inherit_function(id, owner);
     } else {
       errors_.forget(NoteType::function_owner, id);
     }
@@ -70,16 +67,16 @@ Result<void> JobEngine::expect_lease(std::uint64_t lease_ms) {
   if (lease_ms <= longest_lease_ms_) {
     return {};
   }
-  VARVE_TRY(errors_.put_times(NoteType::longest_lease, {}, {lease_ms}));
+  VARVE_TRY(errors_.put_note({}, LongestLeaseNote{lease_ms}));
   VARVE_TRY(errors_.sync());
   longest_lease_ms_ = lease_ms;
   return {};
 }
 
 void JobEngine::expect_no_lease() {
-  if (longest_lease_ms_ != 0 && !has_inheritance()) {
+  if (longest_lease_ms_ != 0 && !runs_.has_inheritance()) {
     longest_lease_ms_ = 0;
-    std::ignore = errors_.put_times(NoteType::longest_lease, {}, {0});
+    std::ignore = errors_.put_note({}, LongestLeaseNote{0});
   }
 }
 
@@ -88,9 +85,8 @@ void JobEngine::note_owner(Index index, const RunOwner& owner) {
     return;
   }
   const Job& started = job(index);
-  std::ignore =
-      errors_.put_times(NoteType::run_owner, started.id,
-                        {started.attempted_at, owner.lease, owner.number, flags_of(owner)});
+  std::ignore = errors_.put_note(
+      started.id, RunOwnerNote{started.attempted_at, owner.lease, owner.number, flags_of(owner)});
   // Already now, because the job may be cancelled while no server runs.
   if (lock_of(started) != nullptr) {
     note_function(started.id, owner);
@@ -99,7 +95,7 @@ void JobEngine::note_owner(Index index, const RunOwner& owner) {
 
 void JobEngine::note_function(const Id& id, const RunOwner& owner) {
   if (owner.lease != 0) {
-    std::ignore = errors_.put_times(NoteType::function_owner, id, {owner.lease, flags_of(owner)});
+    std::ignore = errors_.put_note(id, FunctionOwnerNote{owner.lease, flags_of(owner)});
   }
 }
 
@@ -126,9 +122,9 @@ bool JobEngine::may_return(const RunOwner& owner) {
 
 bool JobEngine::inherit(const Job& one) {
   RunOwner owner;
-  if (const auto noted = errors_.find_times(NoteType::run_owner, one.id);
-      noted.size() == 4 && noted[0] == one.attempted_at) {
-    owner = noted_owner(noted[1], noted[2], noted[3]);
+  if (const auto noted = errors_.find_note<RunOwnerNote>(one.id);
+      noted && noted->attempted_at == one.attempted_at) {
+    owner = noted_owner(noted->lease, noted->number, noted->flags);
     if (owner.lease == 0) {
       return false;
     }
@@ -136,28 +132,29 @@ bool JobEngine::inherit(const Job& one) {
   if (!may_return(owner)) {
     return false;
   }
-  inherited_.emplace(one.id, owner);
+  runs_.unwatch(one.id);  // a full disk may have made settle() begin again
+  runs_.inherit_run(one.id, owner);
   return true;
 }
 
 void JobEngine::end_inherited_functions(const std::function<bool(const RunOwner&)>& has_ended) {
-  for (auto next = inherited_functions_.begin(); next != inherited_functions_.end();) {
-    if (const auto [id, owner] = *next++; has_ended(owner)) {
-      inherited_functions_.erase(id);
-      set_in_use(id, in_use_.contains(id));  // which frees the job, unless it was claimed
+  for (const auto& [id, owner] : runs_.inherited_functions()) {
+    if (has_ended(owner)) {
+      runs_.end_inherited_function(id);
+      set_in_use(id, runs_.is_in_use(id));  // which frees the job, unless it was claimed
     }
   }
 }
 
 void JobEngine::note_resumption(std::uint64_t lease) {
-  if (!inherited_.empty() && lease < k_local_leases_end) {
+  if (runs_.has_inherited_runs() && lease < k_local_leases_end) {
     resumed_leases_.insert(lease);
   }
   end_inherited_functions([lease](const RunOwner& owner) { return owner.lease == lease; });
 }
 
 Result<void> JobEngine::end_abandoned_runs() {
-  if (!has_inheritance() || elapsed_ms() < check_owners_at_ms_) {
+  if (!runs_.has_inheritance() || elapsed_ms() < check_owners_at_ms_) {
     return {};
   }
   const std::uint64_t now = elapsed_ms();
@@ -170,8 +167,8 @@ Result<void> JobEngine::end_abandoned_runs() {
     }
     return known->second;
   };
-  for (auto next = inherited_.begin(); next != inherited_.end();) {
-    if (const auto [id, owner] = *next++; is_gone(owner)) {
+  for (const auto& [id, owner] : runs_.inherited_runs()) {
+    if (is_gone(owner)) {
       // An executing job never expires, so it is still in the table.
       const Index index = jobs_.index_of(id).value();
       VARVE_TRY(finish(index, run_name(job(index)), crash_outcome_, Failure::died));

@@ -90,12 +90,12 @@ Result<void> JobEngine::before_change(Index index) {
 }
 
 void JobEngine::after_change(const Job& job) {
-  forget_deadline(job.id);
+  runs_.unwatch(job.id);
   track_key(job);
   if (const auto gate = gates_.find(jobs_.text(job.queue)); gate != gates_.end()) {
     if (job.state == JobState::executing && !giving_up_) {
       gate->second.start(job.id, elapsed_ms());
-    } else if (!in_use_.contains(job.id)) {
+    } else if (!runs_.is_in_use(job.id)) {
       gate->second.end(job.id, elapsed_ms());
     }
   }
@@ -155,14 +155,6 @@ std::uint64_t JobEngine::elapsed_ms() {
   elapsed_ms_ += now - std::min(now, last_clock_ms_);
   last_clock_ms_ = now;
   return elapsed_ms_;
-}
-
-void JobEngine::forget_deadline(const Id& id) {
-  if (const auto found = deadline_of_.find(id); found != deadline_of_.end()) {
-    deadlines_.erase({found->second, id});
-    deadline_of_.erase(found);
-  }
-  inherited_.erase(id);
 }
 
 // An unbiased integer in [0, most].
@@ -386,28 +378,28 @@ std::optional<std::uint64_t> JobEngine::idle_ms() {
   if (!start_deadlines_.empty()) {
     idle = sooner(idle, until(start_deadlines_.begin()->first, now_ms()));
   }
-  if (has_inheritance()) {
+  if (runs_.has_inheritance()) {
     idle = sooner(idle, until(check_owners_at_ms_, elapsed_ms()));
   }
-  return deadlines_.empty() ? idle : sooner(idle, until(deadlines_.begin()->first, elapsed_ms()));
+  const auto deadline = runs_.first_deadline();
+  return deadline ? sooner(idle, until(deadline->at_ms, elapsed_ms())) : idle;
 }
 
 Result<void> JobEngine::expire_overdue() {
   VARVE_TRY(end_abandoned_runs());
-  while (!deadlines_.empty() && deadlines_.begin()->first <= elapsed_ms()) {
+  for (auto first = runs_.first_deadline(); first && first->at_ms <= elapsed_ms();
+       first = runs_.first_deadline()) {
     // An executing job never expires, so it is still in the table.
-    const Index index = jobs_.index_of(deadlines_.begin()->second).value();
+    const Index index = jobs_.index_of(first->job).value();
     VARVE_TRY(finish(index, run_name(job(index)), Outcome::timeout, Failure::died));
   }
   return {};
 }
 
 void JobEngine::time_run(const Id& id, std::uint64_t timeout_ms) {
-  forget_deadline(id);
+  runs_.unwatch(id);
   if (timeout_ms != k_nil) {
-    const std::uint64_t deadline = elapsed_ms() + timeout_ms;
-    deadlines_.emplace(deadline, id);
-    deadline_of_.emplace(id, deadline);
+    runs_.set_deadline(id, elapsed_ms() + timeout_ms);
   }
 }
 

@@ -18,6 +18,7 @@
 #include "tay/queue/engine/dependency_table.hpp"
 #include "tay/queue/engine/lock_table.hpp"
 #include "tay/queue/engine/queue_gate.hpp"
+#include "tay/queue/engine/run_table.hpp"
 #include "tay/queue/files/error_log.hpp"
 #include "tay/queue/files/hold_file.hpp"
 #include "tay/queue/files/local_leases.hpp"
@@ -69,16 +70,6 @@ struct JobDemand {
   std::set<std::string, std::less<>> queues;  // empty: all
   std::uint32_t last_queue = ~0U;             // a Job::queue; the first turn is that of queue 0
   bool takes_long_lists = true;               // see has_long_collection()
-};
-
-// Who was given a run.
-struct RunOwner {
-  std::uint64_t lease = 0;       // 0 for a worker without one
-  std::uint64_t number = 0;      // among the runs of that lease, from 1
-  bool interrupted = false;      // the job's previous run was cut off
-  bool is_local = false;         // the lease lasts as long as its process, instead of a time
-  bool stops_jobs = false;       // the worker can end a running function
-  std::uint32_t process_id = 0;  // only shown, as the worker sees it; 0 if it is unknown
 };
 
 // The id for a job with a unique key: a mark, 9 bytes that derive from the task and the key, and
@@ -169,11 +160,7 @@ class JobEngine {
 
   // A job that is in use is not offered as ready, whatever its state. This is not stored.
   void set_in_use(const Id& id, bool is_used);
-  const std::set<Id>& in_use() const { return in_use_; }
-  // Also true while a function from before this engine's start may be running.
-  bool is_in_use(const Id& id) const {
-    return in_use_.contains(id) || inherited_functions_.contains(id);
-  }
+  const RunTable& runs() const { return runs_; }
   // Reads the definition before a change, so that copy() cannot fail after it. A job whose
   // definition is damaged stays in use, so that it does not block its queue.
   Result<ByteSpan> load(Index job);
@@ -221,8 +208,7 @@ class JobEngine {
   void note_owner(Index job, const RunOwner& owner);
   // Call when the function of a run continues although the log has ended that run.
   void note_function(const Id& id, const RunOwner& owner);
-  // By job. The lease is 0 if the owner is unknown.
-  const std::map<Id, RunOwner>& inherited_runs() const { return inherited_; }
+  std::vector<RunTable::Inherited> inherited_runs() const { return runs_.inherited_runs(); }
   // Call when the worker with this lease has claimed its runs.
   void note_resumption(std::uint64_t lease);
 
@@ -357,9 +343,7 @@ class JobEngine {
   Result<void> make_insertion(NewJob& out) const;
   Result<void> check_history(std::size_t payload_bytes) const;
   Result<void> check_retained(const Job& added) const;
-  void forget_deadline(const Id& id);
   void load_leases();
-  bool has_inheritance() const { return !inherited_.empty() || !inherited_functions_.empty(); }
   // Whether the owner of an inherited run or function may still claim it.
   bool may_return(const RunOwner& owner);
   void end_inherited_functions(const std::function<bool(const RunOwner&)>& has_ended);
@@ -376,11 +360,8 @@ class JobEngine {
   mutable Id cached_id_{};
   mutable Bytes cached_definition_;
   ErrorLog errors_;
-  std::set<Id> in_use_;
-  // What the previous engine's workers may still be running, by job.
-  std::map<Id, RunOwner> inherited_;            // the executing jobs
-  std::map<Id, RunOwner> inherited_functions_;  // which may have outlived their runs
-  Holds holds_;                                 // by a salvage
+  RunTable runs_;
+  Holds holds_;                       // by a salvage
   std::unique_ptr<TermsFile> terms_;  // the writer syncs it, so its address must not change
   LockTable locks_;
   DependencyTable dependencies_;
@@ -409,9 +390,6 @@ class JobEngine {
   std::function<bool()> free_space_;
   std::uint64_t reserve_bytes_ = 0;  // the disk reserve has at least this size
   std::uint64_t first_end_ms_ = k_nil;
-  // Deadlines are times of elapsed_ms().
-  std::set<std::pair<std::uint64_t, Id>> deadlines_;
-  std::map<Id, std::uint64_t> deadline_of_;
   std::set<std::uint64_t> resumed_leases_;  // while there were inherited runs
   std::uint64_t timed_leases_end_ms_ = 0;   // of those that the previous engine has granted
   std::uint64_t check_owners_at_ms_ = 0;

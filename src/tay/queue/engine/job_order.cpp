@@ -9,7 +9,7 @@ namespace varve::tay {
 
 bool JobEngine::is_listed(const Job& job) const {
   return job.state != JobState::available ||
-         (!is_in_use(job.id) && !is_on_hold(holds_, job) && is_admitted(job));
+         (runs_.is_free(job.id) && !is_on_hold(holds_, job) && is_admitted(job));
 }
 
 ReadyIndex JobEngine::make_index(ReadyIndex::Kind kind, std::optional<bool> long_lists) const {
@@ -96,9 +96,9 @@ void JobEngine::unlist(Index index) {
 
 void JobEngine::set_in_use(const Id& id, bool is_used) {
   if (is_used) {
-    in_use_.insert(id);
+    runs_.begin_use(id);
   } else {
-    in_use_.erase(id);
+    runs_.end_use(id);
     if (const Job* const one = jobs_.find(id);
         one == nullptr || one->state != JobState::executing) {
       const std::uint64_t now = elapsed_ms();

@@ -79,8 +79,8 @@ std::uint64_t JobEngine::due_ms(const Job& one) const {
 Result<void> JobEngine::retry_in(Index index, std::uint64_t wait_ms) {
   const Job& one = job(index);
   VARVE_ENSURE(one.state == JobState::retryable);
-  VARVE_TRY(errors_.put_times(NoteType::retry, one.id,
-                              {one.eligible_at, std::min(now_ms() + wait_ms, k_time_max)}));
+  VARVE_TRY(errors_.put_note(one.id,
+                             RetryNote{one.eligible_at, std::min(now_ms() + wait_ms, k_time_max)}));
   unlist(index);
   list(index);
   return {};
@@ -105,7 +105,7 @@ void JobEngine::apply_policies(const QueuePolicies& policies) {
     const auto gate = one.attempted_at != k_nil ? gates_.find(jobs_.text(one.queue)) : gates_.end();
     if (gate != gates_.end() && policies.contains(gate->first)) {
       gate->second.start(one.id, elapsed, now - std::min(now, one.attempted_at));
-      if (one.state != JobState::executing && !in_use_.contains(one.id)) {
+      if (one.state != JobState::executing && !runs_.is_in_use(one.id)) {
         gate->second.end(one.id, elapsed);
       }
     }

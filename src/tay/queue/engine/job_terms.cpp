@@ -35,7 +35,7 @@ Result<void> JobEngine::load_terms() {
         long_lists_.insert(one.id);
       }
     }
-    if (one.state == JobState::executing || is_in_use(one.id)) {
+    if (one.state == JobState::executing || !runs_.is_free(one.id)) {
       acquire_lock(one);
     }
     if (terms_->find(one) != nullptr &&
@@ -68,7 +68,7 @@ const Id* JobEngine::lock_holder(const Job& one) const {
 // A job in use may start under the lock of its own earlier run; see (*) in job_protocol.hpp.
 bool JobEngine::is_locked_out(const Job& one) const {
   const Id* const holder = lock_holder(one);
-  return holder != nullptr && (*holder != one.id || !in_use_.contains(one.id));
+  return holder != nullptr && (*holder != one.id || !runs_.is_in_use(one.id));
 }
 
 void JobEngine::change_lock(const std::string& key, const std::function<void()>& change) {
@@ -90,7 +90,7 @@ void JobEngine::acquire_lock(const Job& one) {
 void JobEngine::release_if_ended(const Id& id) {
   const std::string* const key = locks_.held_by(id);
   const bool is_noted = errors_.contains(NoteType::function_owner, id);
-  if ((key == nullptr && !is_noted) || is_in_use(id)) {
+  if ((key == nullptr && !is_noted) || !runs_.is_free(id)) {
     return;
   }
   if (const Job* const one = jobs_.find(id); one != nullptr && one->state == JobState::executing) {
@@ -100,7 +100,7 @@ void JobEngine::release_if_ended(const Id& id) {
     change_lock(std::string(*key), [&] { locks_.release(id); });
   }
   if (is_noted) {
-    std::ignore = errors_.put_times(NoteType::function_owner, id, {});
+    std::ignore = errors_.clear_note(NoteType::function_owner, id);
     errors_.forget(NoteType::function_owner, id);
   }
 }
@@ -109,13 +109,13 @@ void JobEngine::note_crash(const Job& one) {
   if (lock_of(one) == nullptr) {
     return;
   }
-  const auto noted = errors_.find_times(NoteType::crashes, one.id);
-  const bool has_earlier = noted.size() == 2 && noted[0] >= one.inserted_at;
-  if (has_earlier && noted[0] == one.attempted_at) {
+  const auto noted = errors_.find_note<CrashesNote>(one.id);
+  const bool has_earlier = noted && noted->attempted_at >= one.inserted_at;
+  if (has_earlier && noted->attempted_at == one.attempted_at) {
     return;  // the log has refused or lost this end before
   }
-  std::ignore = errors_.put_times(NoteType::crashes, one.id,
-                                  {one.attempted_at, has_earlier ? noted[1] + 1 : 1});
+  const std::uint64_t crashes = has_earlier ? noted->crashes + 1 : 1;
+  std::ignore = errors_.put_note(one.id, CrashesNote{one.attempted_at, crashes});
 }
 
 bool JobEngine::keeps_its_turn(const Job& one) const {
@@ -123,8 +123,7 @@ bool JobEngine::keeps_its_turn(const Job& one) const {
   // A closed gate may wait for a later job of the same lock.
   return waits && !one.has_availability_key && one.attempted_at != k_nil &&
          lock_of(one) != nullptr && !is_on_hold(holds_, one) &&
-         errors_.find_times(NoteType::crashes, one.id) ==
-             std::vector<std::uint64_t>{one.attempted_at, 1};
+         errors_.find_note<CrashesNote>(one.id) == CrashesNote{one.attempted_at, 1};
 }
 
 std::vector<JobEngine::Index> JobEngine::older_with_same_lock(Index index) const {

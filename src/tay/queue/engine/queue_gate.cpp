@@ -45,9 +45,9 @@ void QueueGate::end(const Id& job, std::uint64_t now) {
 }
 
 std::uint64_t retry_due_ms(const Job& job, const QueuePolicy* policy, const ErrorLog& notes) {
-  if (const auto noted = notes.find_times(NoteType::retry, job.id);
-      noted.size() == 2 && noted[0] == job.eligible_at) {
-    return noted[1];
+  if (const auto noted = notes.find_note<RetryNote>(job.id);
+      noted && noted->eligible_at == job.eligible_at) {
+    return noted->due_at;
   }
   const bool has_failed = job.next_attempt > job.attempt;  // and was not merely interrupted
   if (policy == nullptr || policy->backoff_ms == 0 || !has_failed) {

@@ -34,10 +34,10 @@ RunCount count_runs_of(const Job& job, const ErrorLog& notes, const TermsFile& t
   // The note covers the runs up to its own. Each later one has left an attempt, or is the latest.
   std::uint64_t counted = 0;
   std::optional<std::uint64_t> counted_to_ms;
-  if (const auto noted = notes.find_times(NoteType::run_count, job.id);
-      noted.size() == 3 && noted[0] == job.inserted_at) {
-    counted_to_ms = noted[1];
-    counted = noted[2];
+  if (const auto noted = notes.find_note<RunCountNote>(job.id);
+      noted && noted->inserted_at == job.inserted_at) {
+    counted_to_ms = noted->attempted_at;
+    counted = noted->runs;
   }
   const std::optional<std::uint64_t> noted_start_ms = counted_to_ms;
   for (const JobAttempt& one : notes.attempts(job.id, job.inserted_at)) {
@@ -56,8 +56,7 @@ RunCount count_runs_of(const Job& job, const ErrorLog& notes, const TermsFile& t
 }
 
 void note_run_count(const Job& job, std::uint64_t runs, ErrorLog& notes) {
-  std::ignore =
-      notes.put_times(NoteType::run_count, job.id, {job.inserted_at, job.attempted_at, runs});
+  std::ignore = notes.put_note(job.id, RunCountNote{job.inserted_at, job.attempted_at, runs});
 }
 
 }  // namespace varve::tay

@@ -171,9 +171,8 @@ bool Scheduler::follows_clock(const std::string& id, const Entry& entry,
   };
   const std::uint64_t now = engine_.now_ms();
   const std::uint64_t registered_at = stored(id).registered_at;
-  const auto noted =
-      engine_.errors().find_times(NoteType::schedule_start, derived_job_id("start", id));
-  if (noted.size() != 3 || noted[0] != registered_at) {
+  const auto noted = engine_.errors().find_note<ScheduleStartNote>(derived_job_id("start", id));
+  if (!noted || noted->registered_at != registered_at) {
     // As after an upgrade. For a cron expression, nearly any distance from the clock fits the
     // stored due time, so a whole minute is taken to be a time that somebody chose.
     return means_now(start_at, now) ||
@@ -181,11 +180,11 @@ bool Scheduler::follows_clock(const std::string& id, const Entry& entry,
             has_start(id, entry, registered_at + start_at - now + k_declaration_lag_ms,
                       2 * k_declaration_lag_ms));
   }
-  const std::uint64_t old_start = noted[1];
+  const std::uint64_t old_start = noted->start_at;
   if (old_start == k_nil) {
     return false;  // this is the first start that the schedule is given
   }
-  const std::uint64_t old_now = noted[2];
+  const std::uint64_t old_now = noted->declared_at;
   const std::uint64_t tolerance =
       std::clamp(distance(now, old_now) / 2, k_declaration_lag_ms, k_clock_jitter_ms);
   return start_at == old_start || distance(start_at + old_now, old_start + now) <= tolerance ||
@@ -195,11 +194,12 @@ bool Scheduler::follows_clock(const std::string& id, const Entry& entry,
 void Scheduler::note_start(const std::string& id, std::optional<std::uint64_t> start_at) {
   const JobId key = derived_job_id("start", id);
   const std::uint64_t registered_at = stored(id).registered_at;
-  const auto noted = engine_.errors().find_times(NoteType::schedule_start, key);
+  const auto noted = engine_.errors().find_note<ScheduleStartNote>(key);
   // A start that is repeated, as by a worker that reconnects, keeps the time of its first use.
-  if (start_at && (noted.size() != 3 || noted[0] != registered_at || noted[1] != *start_at)) {
-    std::ignore = engine_.errors().put_times(NoteType::schedule_start, key,
-                                             {registered_at, *start_at, engine_.now_ms()});
+  if (start_at &&
+      (!noted || noted->registered_at != registered_at || noted->start_at != *start_at)) {
+    std::ignore = engine_.errors().put_note(
+        key, ScheduleStartNote{registered_at, *start_at, engine_.now_ms()});
   }
 }
 
@@ -367,7 +367,7 @@ Result<bool> Scheduler::deliver(const std::string& id, Entry& entry, std::uint64
       entry.lingering.insert(job->id);
     }
   }
-  std::erase_if(entry.lingering, [this](const JobId& job) { return !engine_.is_in_use(job); });
+  std::erase_if(entry.lingering, [this](const JobId& job) { return engine_.runs().is_free(job); });
   live += entry.lingering.size();
   was_busy = was_busy || !entry.lingering.empty();
   const bool skips = definition.overlap == Overlap::skip && was_busy;

@@ -128,7 +128,7 @@ Bytes ErrorLog::read(const Key& key) const {
   return {entry->payload.begin(), entry->payload.end()};
 }
 
-std::vector<std::uint64_t> ErrorLog::find_times(NoteType type, const Id& key) const {
+std::vector<std::uint64_t> ErrorLog::find_numbers(NoteType type, const Id& key) const {
   const Bytes payload = read({key, type});
   std::vector<std::uint64_t> out;
   for (std::size_t at = k_id_bytes; at + sizeof(std::uint64_t) <= payload.size();
@@ -239,13 +239,13 @@ Result<std::unique_ptr<io::File>> ErrorLog::create(std::string_view name) const 
   return file;
 }
 
-Result<void> ErrorLog::put_times(NoteType type, const Id& key,
-                                 std::initializer_list<std::uint64_t> times) {
+Result<void> ErrorLog::put_numbers(NoteType type, const Id& key,
+                                   std::span<const std::uint64_t> numbers) {
   Bytes payload;
   base::ByteWriter out(payload);
   out.bytes(key);
-  for (const std::uint64_t time : times) {
-    out.u64be(time);
+  for (const std::uint64_t number : numbers) {
+    out.u64be(number);
   }
   return append({key, type}, payload);
 }

@@ -14,41 +14,29 @@
 //   message size (4 each) | worker | message | traceback
 //
 // Records of other types are notes: a key (16) and some numbers (8 each) that the format cannot
-// store, such as the owners of runs and the state of schedules; see NoteType.
+// store, such as the owners of runs and the state of schedules; see notes.hpp.
 //
 // An append outlasts the process, but not a power failure. Only a longer lease and an operator's
 // cancellation of a withdrawn schedule call sync(). Every reader of another note therefore needs a
 // safe answer for its absence.
 #pragma once
 
+#include <algorithm>
 #include <array>
+#include <bit>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
+#include "tay/queue/files/notes.hpp"
 #include "tay/state/job_table.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::tay {
-
-// The types of the records.
-enum class NoteType : std::uint8_t {
-  error = 1,
-  retry = 2,  // the `eligible_at` of a retryable job, and the time that its worker chose instead
-  schedule_start = 3,  // the schedule's `registered_at`, a declared start, and when it was declared
-  lost_workers = 4,    // how many in a row disconnected during the job's runs
-  postponed = 5,       // the start of the last run that asked to keep its attempt
-  run_owner = 6,       // the start of the job's current run, and its RunOwner
-  longest_lease = 7,   // with a key of zeros: the longest that a worker may hold, or 0
-  function_owner = 8,  // the lease and flags of a function that may outlive its run; then empty
-  withdrawn = 9,       // the `cancelled_at` of a schedule that ended because no worker declared it
-  crashes = 10,    // of a job with a lock: the start of its last interrupted run, and their number
-  run_count = 11,  // the job's `inserted_at`, the start of a run, and the number of runs up to it
-  first_attempt = 16,  // and the k_max_kept_attempts - 1 numbers after it
-};
 
 inline constexpr std::uint8_t k_max_kept_attempts = 10;
 
@@ -77,12 +65,26 @@ class ErrorLog {
   std::vector<JobAttempt> attempts(const Id& id, std::uint64_t inserted_at) const;
   // Replaces the entry of the same run, or else the oldest of too many. Cuts the texts.
   Result<void> put_attempt(const Job& job, const JobAttempt& attempt);
-  // Empty if there is no such note.
-  std::vector<std::uint64_t> find_times(NoteType type, const Id& key) const;
+  // `Note` is one of the structs in notes.hpp. Unset if there is none, or it was cleared.
+  template <class Note>
+  std::optional<Note> find_note(const Id& key) const {
+    const std::vector<std::uint64_t> stored = find_numbers(Note::k_type, key);
+    if (stored.size() < k_required_numbers<Note>) {
+      return std::nullopt;
+    }
+    NoteNumbers<Note> numbers{};
+    std::copy_n(stored.begin(), std::min(stored.size(), numbers.size()), numbers.begin());
+    return std::bit_cast<Note>(numbers);
+  }
   bool contains(NoteType type, const Id& key) const { return entries_.contains({key, type}); }
   // Costs a pass over all entries.
   std::vector<Id> keys_of(NoteType type) const;
-  Result<void> put_times(NoteType type, const Id& key, std::initializer_list<std::uint64_t> times);
+  template <class Note>
+  Result<void> put_note(const Id& key, const Note& note) {
+    return put_numbers(Note::k_type, key, std::bit_cast<NoteNumbers<Note>>(note));
+  }
+  // Unlike forget(), this also holds for the next reader of the file.
+  Result<void> clear_note(NoteType type, const Id& key) { return put_numbers(type, key, {}); }
   // Makes the entries durable. Only after one was put.
   Result<void> sync();
   // Everything about this job.
@@ -103,6 +105,8 @@ class ErrorLog {
   Result<std::uint64_t> scan(std::uint64_t offset, const Take& take) const;
   void index(const Key& key, std::uint64_t offset, std::size_t bytes);
   void drop(const Key& key);
+  std::vector<std::uint64_t> find_numbers(NoteType type, const Id& key) const;
+  Result<void> put_numbers(NoteType type, const Id& key, std::span<const std::uint64_t> numbers);
   // The payload, which begins with the key's id; empty if there is none.
   Bytes read(const Key& key) const;
   // By their places in the ring.

@@ -74,13 +74,13 @@ std::optional<JobAttempt> JobProtocol::current_attempt(const Job& job) const {
   if (const auto run = runs_.find(job.id); run != runs_.end() && job.state == JobState::executing) {
     return run->second.attempt;
   }
-  const auto inherited = engine_.inherited_runs().find(job.id);
-  if (inherited == engine_.inherited_runs().end() || inherited->second.process_id == 0) {
+  const RunOwner* const inherited = engine_.runs().inherited_owner(job.id);
+  if (inherited == nullptr || inherited->process_id == 0) {
     return std::nullopt;
   }
   // The host is not stored.
   return JobAttempt{job.attempt, job.attempted_at, k_nil,
-                    "?:" + std::to_string(inherited->second.process_id)};
+                    "?:" + std::to_string(inherited->process_id)};
 }
 
 void JobProtocol::note_run(const JobPeer& peer, const Job& job) {
@@ -203,9 +203,8 @@ Result<JobProtocol::Stop> JobProtocol::stop_job(JobEngine::Index index) {
   const Job& job = engine_.job(index);
   const bool was_executing = job.state == JobState::executing;
   const auto run = runs_.find(job.id);
-  const auto inherited = engine_.inherited_runs().find(job.id);
-  const bool has_absent_stopper =
-      inherited != engine_.inherited_runs().end() && inherited->second.stops_jobs;
+  const RunOwner* const inherited = engine_.runs().inherited_owner(job.id);
+  const bool has_absent_stopper = inherited != nullptr && inherited->stops_jobs;
   if (job.state != JobState::cancelled) {
     VARVE_TRY(engine_.cancel(index));
   }

@@ -32,7 +32,7 @@ Json run_json(std::string_view id, const JobPeer::Run& run) {
 // attempt, and a note excuses it, so the loss of a note errs on the safe side.
 bool was_cut_off(const Job& job, const ErrorLog& notes) {
   return job.attempt == job.next_attempt &&
-         notes.find_times(NoteType::postponed, job.id) != std::vector{job.attempted_at};
+         notes.find_note<PostponedNote>(job.id) != PostponedNote{job.attempted_at};
 }
 
 }  // namespace
@@ -91,8 +91,8 @@ std::optional<JobEngine::Index> JobProtocol::available(const JobPeer& peer, cons
 }
 
 std::uint64_t JobProtocol::lost_workers(const JobId& id) {
-  const auto lost = engine_.errors().find_times(NoteType::lost_workers, id);
-  return lost.empty() ? 0 : lost.front();
+  const auto lost = engine_.errors().find_note<LostWorkersNote>(id);
+  return lost ? lost->level : 0;
 }
 
 // Sets the suspects aside that must wait, so that the jobs after them can run.

@@ -174,14 +174,14 @@ JobPeer::Run& JobProtocol::adopt(JobPeer& peer, std::string_view id, JobEngine::
   run.timeout_ms = k_nil;  // until `started`
   engine_.set_in_use(job.id, true);
   note_run(peer, job);
-  const auto inherited = engine_.inherited_runs().find(job.id);
-  if (inherited == engine_.inherited_runs().end()) {
+  const RunOwner* const inherited = engine_.runs().inherited_owner(job.id);
+  if (inherited == nullptr) {
     engine_.acquire_lock(job);  // in case its note was lost
     set_state(peer, run, JobPeer::Run::State::overdue);
     return run;
   }
   run.execution = job.execution;
-  run.owner = inherited->second;
+  run.owner = *inherited;
   run.lost_workers = lost_workers(job.id);
   engine_.time_run(job.id, k_nil);
   quarantine_.begin(peer.process, job.id, run.lost_workers);
@@ -203,13 +203,12 @@ Result<Json> JobProtocol::claim_run(Request& request) {
     return std::move(Json::object().set("kept", true));
   }
   const auto index = engine_.jobs().index_of(*job_id);
-  bool kept = index && !engine_.in_use().contains(*job_id);
+  bool kept = index && !engine_.runs().is_in_use(*job_id);
   if (kept && engine_.job(*index).state == JobState::executing) {
-    const auto owner = engine_.inherited_runs().find(*job_id);
+    const RunOwner* const owner = engine_.runs().inherited_owner(*job_id);
     // The number distinguishes a retry that began in the same millisecond.
-    kept = owner != engine_.inherited_runs().end() &&
-           engine_.job(*index).attempted_at == attempted_at &&
-           (number == 0 || owner->second.number == 0 || owner->second.number == number);
+    kept = owner != nullptr && engine_.job(*index).attempted_at == attempted_at &&
+           (number == 0 || owner->number == 0 || owner->number == number);
   }
   if (kept) {
     adopt(peer, id, *index).spent_ms = spent_ms;
@@ -221,8 +220,8 @@ Result<Json> JobProtocol::resume(Request& request) {
   JobPeer& peer = request.peer;
   const std::uint64_t received = request.in.integer("received");
   VARVE_TRY(require_lease(peer, request.in));
-  for (auto next = engine_.inherited_runs().begin(); next != engine_.inherited_runs().end();) {
-    if (const auto [job, owner] = *next++; owner.lease == peer.lease->id) {
+  for (const auto& [job, owner] : engine_.inherited_runs()) {
+    if (owner.lease == peer.lease->id) {
       const std::string id = run_prefix_ + std::to_string(++statistics_.runs_started);
       adopt(peer, id, engine_.jobs().index_of(job).value()).claimed = false;
     }

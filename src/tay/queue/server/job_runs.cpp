@@ -66,7 +66,7 @@ JobProtocol::JobProtocol(JobEngine& engine, Scheduler& scheduler, std::string st
 void JobProtocol::time_out_inherited(const JobId& id, std::uint64_t started_at_ms,
                                      MapFields& terms) {
   const auto index = engine_.jobs().index_of(id);
-  if (!engine_.inherited_runs().contains(id) ||
+  if (engine_.runs().inherited_owner(id) == nullptr ||
       engine_.job(index.value()).attempted_at != started_at_ms) {
     return;
   }
@@ -149,8 +149,8 @@ JobProtocol::Ending JobProtocol::ending_of(Request& request, const JobPeer::Run&
             value.empty() ? Bytes{std::byte{k_tag_nil}} : Bytes(value.begin(), value.end())};
   }
   if (is_set(in, "keep_attempt")) {
-    std::ignore = engine_.errors().put_times(NoteType::postponed, run.job,
-                                             {engine_.jobs().find(run.job)->attempted_at});
+    std::ignore = engine_.errors().put_note(
+        run.job, PostponedNote{engine_.jobs().find(run.job)->attempted_at});
     return {run, Outcome::interrupted};
   }
   MapFields error(in.value("error"));
@@ -232,7 +232,7 @@ void JobProtocol::end_as_reported(Request& request, const JobPeer::Run& run) {
     suspects_.erase(run.job);
   }
   if (run.lost_workers != 0) {
-    std::ignore = engine_.errors().put_times(NoteType::lost_workers, run.job, {0});
+    std::ignore = engine_.errors().put_note(run.job, LostWorkersNote{0});
   }
   end(std::move(ending));
 }
@@ -308,8 +308,8 @@ JobProtocol::Ending JobProtocol::ending_at_disconnect(const JobPeer& peer, const
   if (options_.isolate_crashes && peer.is_varve) {
     // Stored, since a temporary server ends with its worker. A failure costs one more run.
     const std::uint64_t level = company == suspects ? run.lost_workers + 1 : k_alone_level;
-    std::ignore = engine_.errors().put_times(NoteType::lost_workers, run.job,
-                                             {std::min(level, k_alone_level)});
+    std::ignore =
+        engine_.errors().put_note(run.job, LostWorkersNote{std::min(level, k_alone_level)});
   } else if (options_.isolate_crashes) {
     suspects_.insert(run.job);
   }

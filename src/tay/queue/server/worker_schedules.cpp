@@ -114,15 +114,15 @@ const WorkerSchedules::Worker* WorkerSchedules::deciding_worker(const std::strin
 // Without the note, the cancellation may be an operator's.
 bool WorkerSchedules::is_withdrawn(const ScheduleInfo& schedule) const {
   return schedule.cancelled_at_ms &&
-         engine_.errors().find_times(NoteType::withdrawn, withdrawal_key(schedule.id)) ==
-             std::vector{*schedule.cancelled_at_ms};
+         engine_.errors().find_note<WithdrawnNote>(withdrawal_key(schedule.id)) ==
+             WithdrawnNote{*schedule.cancelled_at_ms};
 }
 
 Result<void> WorkerSchedules::forget_withdrawal(const std::string& id) {
-  if (engine_.errors().find_times(NoteType::withdrawn, withdrawal_key(id)).empty()) {
+  if (!engine_.errors().find_note<WithdrawnNote>(withdrawal_key(id))) {
     return {};
   }
-  VARVE_TRY(engine_.errors().put_times(NoteType::withdrawn, withdrawal_key(id), {}));
+  VARVE_TRY(engine_.errors().clear_note(NoteType::withdrawn, withdrawal_key(id)));
   return engine_.errors().sync();
 }
 
@@ -152,8 +152,8 @@ Result<void> WorkerSchedules::apply(const std::string& id, const Worker& worker,
 
 Result<void> WorkerSchedules::withdraw(const std::string& id, const std::string& reason) {
   VARVE_ASSIGN(const ScheduleInfo ended, scheduler_.cancel(id));
-  std::ignore = engine_.errors().put_times(NoteType::withdrawn, withdrawal_key(id),
-                                           {ended.cancelled_at_ms.value_or(0)});
+  std::ignore = engine_.errors().put_note(withdrawal_key(id),
+                                          WithdrawnNote{ended.cancelled_at_ms.value_or(0)});
   notes_.push_back("the schedule '" + id +
                    "' is cancelled, because no connected worker declares it, and " + reason +
                    " has taken it off its task");

@@ -272,7 +272,7 @@ class Remote(Application):
     def test_an_async_job_on_the_loop_is_cancelled_before_its_lease_ends(self):
         self.check_that_it_is_stopped_first("aalone", [], ["--async-jobs", "2"], self.stall)
 
-    def test_a_worker_refuses_a_server_without_leases(self):
+    def test_a_worker_refuses_a_server_before_0_9(self):
         self.shop()
         self.stop(self.server)
         old = Peer.__new__(Peer)
@@ -284,8 +284,9 @@ class Remote(Application):
             complaint = pool.submit(self.script, "-m", "varve.tasks", "shop", code=1)
             with listener.accept()[0] as old.socket:
                 old.receive()
-                old.send("hello_ok", serves_tasks=True, offers_tasks=True, takes_heartbeats=True)
-                self.assertIn("is from Varve 0.6 or earlier", complaint.result())
+                old.send("hello_ok", serves_tasks=True, offers_tasks=True, takes_heartbeats=True,
+                         grants_leases=True)
+                self.assertIn("is from Varve 0.8 or earlier", complaint.result())
 
     @needs("django.tasks")
     def test_django(self):

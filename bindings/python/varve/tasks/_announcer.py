@@ -55,9 +55,8 @@ class Announcer:
     def expect(self, seat: int, order: Message) -> None:
         """Does nothing if nobody listens."""
         if self._framework is not None or self._app._discard_hooks:
-            # Only a local server of an earlier release does not name the time.
-            began = order.get("started_at") or order.get("attempted_at") or time.time() * 1000
-            _RUN.pack_into(self._runs, seat * _RUN.size, order["job_id"].encode(), began)
+            _RUN.pack_into(self._runs, seat * _RUN.size, order["job_id"].encode(),
+                           order["started_at"])
 
     def owes(self, seat: int) -> bool:
         return self._runs[seat * _RUN.size] != 0

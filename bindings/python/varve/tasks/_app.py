@@ -16,14 +16,14 @@ from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from typing import Any, Generic, ParamSpec, Protocol, TypeVar, overload
 
 from ._address import Address
-from ._client import JOBS_PER_WRITE, Client, Exchange, QueueError, TemporaryServer, frame
+from ._client import JOBS_PER_WRITE, Client, Exchange, QueueError, TemporaryServer, accepted, frame
 from ._commit import DeferredJob
 from ._contexts import Manager, check_factory
 from ._handle import JobHandle
 from ._info import JobInfo, list_jobs
 from ._log import log
 from ._run import CurrentJob
-from ._terms import LockPattern, accepted_job, checked_lock, expiry_ms, expiry_options, timeout_ms
+from ._terms import LockPattern, checked_lock, expiry_ms, expiry_options, timeout_ms
 from ._testing import MemoryQueue, Testing
 from ._values import Duration, Message, check_arguments, milliseconds, signature_of
 
@@ -169,7 +169,7 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
         if self._session is not None:
             return self._defer([request])[0]
         (reply,) = self._app._exchange([request])
-        return self._app.job(accepted_job(reply)["job_id"])
+        return self._app.job(accepted(reply)["job_id"])
 
     @overload
     async def aenqueue(self: Task[P, Coroutine[Any, Any, T]], /, *args: P.args,
@@ -212,7 +212,7 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
                 ids.update((position, reply["job_id"])
                            for position, reply in enumerate(replies, first) if "job_id" in reply)
                 for reply in replies:
-                    accepted_job(reply)
+                    accepted(reply)
         except QueueError as error:
             error.enqueued = ids
             error.args = (f"{error}; {len(ids)} of {len(requests)} jobs are stored (.enqueued)",)

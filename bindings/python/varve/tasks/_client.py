@@ -35,6 +35,8 @@ _RECEIVE_BYTES = 65_536
 _DESCRIPTOR = struct.Struct("i")
 _DECODER = json.JSONDecoder()
 _MAX_SOCKET_PATH_BYTES = 107
+# By these, a server of 0.9 is known. Later ones state their `protocol`.
+_KEYS_OF_0_9 = ("serves_tasks", "offers_tasks", "takes_heartbeats", "grants_leases", "supervises")
 # Damage, wrong usage, a missing directory, something else at the path, or no permission.
 _FINAL_EXIT_CODES = (2, 3, 64, 66, 73, 77)
 
@@ -122,14 +124,9 @@ class Connection:
             reply = self.receive()
             if reply["type"] == "error":  # the store is a copy, with the address of its original
                 raise ConnectionError(reply["error"]["message"])
-            if not reply.get("serves_tasks"):
-                raise QueueError(f"the server of {address.path} is from an earlier release; "
-                                 "restart it", "unknown_type")
-            self.offers_tasks = bool(reply.get("offers_tasks"))
-            # A server of an earlier release would answer them.
-            self.takes_heartbeats = bool(reply.get("takes_heartbeats"))
-            self.grants_leases = bool(reply.get("grants_leases"))
-            self.supervises = bool(reply.get("supervises"))
+            if "protocol" not in reply and not all(map(reply.get, _KEYS_OF_0_9)):
+                raise QueueError(f"the server of {address.path} is from Varve 0.8 or earlier; "
+                                 "upgrade and restart it", "unknown_type")
 
         try:
             address.reach(adopt, greet, timeout)

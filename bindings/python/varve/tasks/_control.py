@@ -15,7 +15,6 @@ from ._client import Connection, QueueError, accepted, frame, host_name, not_inh
 from ._log import log
 from ._process import Command
 from ._slot import Seated
-from ._terms import accepted_job
 from ._values import Message
 
 _SCHEDULE_PREFIX = "varve.tasks:"
@@ -45,10 +44,6 @@ class Control:
                 self._lease_lock.close()
             self._lease_lock = open(os.dup(connection.lease_lock.fileno()), "rb", 0)
             not_inherited.add(self._lease_lock)
-        if app._address.is_remote and not connection.grants_leases:
-            raise QueueError(f"the server of {app._path} is from Varve 0.6 or earlier, which "
-                             "cannot serve workers on other machines; upgrade and restart it",
-                             "unknown_type")
         return connection
 
     def _schedules(self) -> list[Message]:
@@ -70,18 +65,14 @@ class Control:
         """Stores the policies and schedules of the code. Raises OSError if no server answers."""
         def ask(subject: str, kind: str, **fields: object) -> Message:
             try:
-                return accepted_job(*connection.exchange([frame(kind, **fields)]))
+                return accepted(*connection.exchange([frame(kind, **fields)]))
             except QueueError as error:
                 raise QueueError(f"{subject}: {error}", error.reason) from None
 
         connection, tasks = self._connect(timeout), self._app._tasks
         for name, policy in self._app._policies.items():
             ask(f"the queue {name}", "set_policy", queue=name, policy=policy)
-        if connection.supervises:
-            accepted(*connection.exchange([self._declaration(not self._command.is_successor)]))
-        else:  # a server of an earlier release leaves the decisions to its workers
-            for one in self._schedules():
-                ask(one["task"], "schedule", declaration_id=_SCHEDULE_PREFIX + one["task"], **one)
+        accepted(*connection.exchange([self._declaration(not self._command.is_successor)]))
         for old in ask("the schedules", "schedules")["schedules"]:
             if old["cancelled"] or not old["id"].startswith(_SCHEDULE_PREFIX):
                 continue
@@ -89,8 +80,6 @@ class Control:
                 log.warning("this worker lacks the scheduled task %s; if it was removed, run "
                             "`varve job unschedule %s %s`", name, self._app._address.store_word,
                             old["id"])
-            elif not connection.supervises and (name not in tasks or tasks[name]._schedule is None):
-                ask(name, "cancel_schedule", schedule_id=old["id"])
         self._connection, self._is_present = connection, True
 
     def is_connected(self) -> bool:
@@ -108,7 +97,7 @@ class Control:
         connection, self._connection = self._connection, None
         if connection is None:
             connection = self._connect(timeout)
-            if self._is_present and connection.supervises:
+            if self._is_present:
                 if (answer := connection.exchange([self._declaration(False)])[0]).get("error"):
                     log.error("the schedules were refused: %s", answer["error"]["message"])
         connection.socket.settimeout(timeout)

@@ -91,9 +91,6 @@ class JobHandle[R]:
         try:
             return self._ask(kind)
         except QueueError as error:
-            if error.reason == "unknown_type":
-                error.args = (f"the server is from Varve 0.7 or earlier, and cannot {kind} a job; "
-                              "restart it",)
             if error.reason != "invalid_transition":
                 raise
         return None

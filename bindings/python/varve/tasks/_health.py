@@ -120,7 +120,6 @@ class Health:
                 f"waiting for a server of {address.path} ({error}); {address.remedy()}")
             return [self._absence]
         self._answered_at, self._absence = now, ""
-        # A server of an earlier release refuses the request.
         self._unclaimed_since = {name: self._unclaimed_since.get(name, now)
                                  for name in reply.get("tasks", ()) if name not in self._own_tasks}
         cancel = ["varve", "job", "cancel", address.store_word, "--worker"]

@@ -60,9 +60,6 @@ class JobInfo:
 
 def real_attempt(job: Message) -> int:
     """The job's `attempt`, without those that it has forfeited."""
-    if "runs" not in job and job.get("state") == "discarded":  # from a server of an earlier release
-        was_late = job.get("expires_at") is not None
-        return 0 if was_late else int(job.get("last_error", {}).get("attempt", job["attempt"]))
     return int(job.get("attempt", 0) - job.get("forfeited_attempts", 0))
 
 
@@ -75,8 +72,7 @@ def job_info(job: Message) -> JobInfo:
         progress and Progress(progress["done"], progress["total"], progress["message"]),
         tuple(Attempt(one["attempt"], one["worker"], one["started_at"], one["ended_at"],
                       one["error"], one["traceback"]) for one in job.get("attempts", ())),
-        job.get("lock"), job.get("lock_holder"), job.get("expires_at"),
-        job.get("runs", real_attempt(job)))
+        job.get("lock"), job.get("lock_holder"), job.get("expires_at"), job["runs"])
 
 
 def _names(what: str, given: str | Iterable[str] | None) -> list[str] | None:

@@ -5,8 +5,7 @@ Such a lease lasts while this process locks its byte in a file that the server h
 src/tay/queue/files/local_leases.hpp. Nothing here is therefore urgent: a job may hold the GIL, or the
 worker be paused, for any time. Until a server is back, requests wait in the Lease.
 
-A server of an earlier release grants none, and on another machine the Relay holds the lease. The
-Link then ends with its first connection."""
+On another machine, the Relay holds the lease, and the Link ends with its first connection."""
 import contextlib
 import math
 import os
@@ -136,7 +135,7 @@ class Link:
         """Never blocks, and raises nothing."""
         if self._lock.acquire(blocking=False):
             try:
-                if self.connection.takes_heartbeats and not self._unsent and not self.is_broken:
+                if not self._unsent and not self.is_broken:
                     self._unsent += b"".join(heartbeats())
                 self._flush(_AT_ONCE)
             finally:

@@ -253,16 +253,14 @@ class Slot:
     def _takes(self, is_async: bool) -> bool:
         return self.is_async == (is_async and bool(self.crew.app._async_jobs))
 
-    def registration(self, connection: Connection) -> bytes:
+    def registration(self) -> bytes:
         imports = self.crew.framework is not None
         self._tasks = [] if imports else [
             name for name, task in self.crew.app._tasks.items() if self._takes(task._is_async)]
-        # A server of an earlier release makes no offers, so plain slots take every job.
-        return frame("register_tasks", tasks=self._tasks, queues=self.crew.queues, offers=imports,
-                     all_tasks=imports and not connection.offers_tasks and not self.is_async)
+        return frame("register_tasks", tasks=self._tasks, queues=self.crew.queues, offers=imports)
 
     def withdrawal(self) -> bytes:
-        return frame("unregister_tasks", tasks=self._tasks, all_tasks=False, offers=False)
+        return frame("unregister_tasks", tasks=self._tasks, offers=False)
 
     def answer(self, offer: Message) -> bytes:
         assert self.crew.framework is not None
@@ -292,7 +290,7 @@ class Slot:
         self.crew.count_job()
         terms = task._terms(order["attempt"])
         _SEATED.pack_into(self.crew.seated, seat * _SEATED.size, order["job_id"].encode(),
-                          order.get("started_at", 0), threading.get_ident(),
+                          order["started_at"], threading.get_ident(),
                           -1 if terms["retry_in_ms"] is None else terms["retry_in_ms"],
                           terms["last"])
         if self.crew.in_processes:
@@ -511,7 +509,7 @@ class Slot:
                 self._announce_earlier_runs(link)
                 if self.retires[0] or self.crew.stops_within(0):
                     break
-                accepted(link.ask(self.registration(link.connection)))
+                accepted(link.ask(self.registration()))
                 self._serve(link)
         while self.leftovers.are_awaited():
             time.sleep(RECONNECT_SECONDS)

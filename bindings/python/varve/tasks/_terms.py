@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""A job's lock, expiry and timeout, as the options of a request. A server of an earlier release
-refuses options that it does not know, so they are sent only if they are given."""
+"""A job's lock, expiry and timeout, as the options of a request."""
 import contextlib
 import datetime
 import inspect
@@ -9,7 +8,6 @@ import string
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ._client import QueueError, accepted
 from ._values import Duration, Message, milliseconds
 
 _MAX_LOCK_BYTES = 255
@@ -44,17 +42,6 @@ def expiry_options(expires: Duration | datetime.datetime) -> Message:
     if isinstance(expires, datetime.datetime):
         return {"expires_ms": None, "expires_at": max(round(expires.timestamp() * 1000), 0)}
     return {"expires_ms": expiry_ms(expires), "expires_at": None}
-
-
-def accepted_job(reply: Message) -> Message:
-    """As `accepted`, for the reply to a request whose options have been checked here."""
-    try:
-        return accepted(reply)
-    except QueueError as error:
-        if error.reason == "invalid_options":
-            error.args = (f"{error}; a lock, an expiry and the timeout of `using` need a server "
-                          "that is later than Varve 0.7",)
-        raise
 
 
 class LockPattern:

@@ -87,8 +87,8 @@ class TimedLease(Lease):
         self._from_server.clear()
 
     def _take_greeting(self, greeting: Message) -> None:
-        if not greeting.get("grants_leases"):
-            raise ConnectionError("the server grants no leases")
+        if greeting["type"] == "error":
+            raise ConnectionError(greeting["error"]["message"])
         self._slot_is_greeted = True
         self.claim_runs()
         self._renew()

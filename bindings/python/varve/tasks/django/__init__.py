@@ -22,14 +22,13 @@ from django.db import close_old_connections, connections
 from django.utils.module_loading import import_string
 
 from .._app import Task
-from .._client import QueueError
+from .._client import QueueError, accepted
 from .._commit import DeferredJob
 from .._contexts import check_factory
 from .._handle import failure_of
 from .._info import real_attempt
-from .._log import log
-from .._run import RetryLater, current_job
-from .._terms import LockPattern, accepted_job
+from .._run import current_job
+from .._terms import LockPattern
 from .._testing import running_loop
 from .._values import Duration, Message, signature_of
 from ._site_app import shared_app, tests_are_running
@@ -44,7 +43,6 @@ _BaseTaskBackend: Any = import_string(f"{_PACKAGE}.backends.base.BaseTaskBackend
 _APP_OPTIONS = ("path", "retention", "start_server", "socket", "async_jobs", "lifespan",
                 "isolate_tests", "ca_file", "cert_file", "key_file", "lease")
 _TASK_OPTIONS = ("retries", "backoff", "max_backoff", "timeout")
-_MISSING_TASK_SECONDS = 10
 _STATUS = {"executing": "RUNNING", "completed": "SUCCESSFUL", "discarded": "FAILED",
            "cancelled": "FAILED"}
 _call_options: contextvars.ContextVar[Message | None] = contextvars.ContextVar(
@@ -189,12 +187,7 @@ class Backend(_BaseTaskBackend):
 
     def find_task(self, path: str) -> Task[Any, Any]:
         def call(args: Sequence[Any] = (), kwargs: Message | None = None) -> Any:
-            try:
-                task = _django_task(path)
-            except Exception as error:  # only a server of an earlier release sends such a job
-                log.warning("this worker cannot import the task %s (%s); its jobs wait for a "
-                            "worker that can", path, error)
-                raise RetryLater(_MISSING_TASK_SECONDS) from None
+            task = _django_task(path)
             if iscoroutinefunction(task.func) and (self.app._async_jobs
                                                    or self.app._has_async_lifespan):
                 return self._run_on_shared_loop(task, list(args), kwargs or {})
@@ -334,7 +327,7 @@ class Backend(_BaseTaskBackend):
                 own.name, self.alias)
         if databases := self._awaited_databases(own.name):
             return self._enqueue_on_commit(task, self.app._deferred(request), databases)
-        job = accepted_job(*self.app._exchange([request]))["job"]
+        job = accepted(*self.app._exchange([request]))["job"]
         result = self._result(task, {"id": job["id"], "inserted_at": job["inserted_at"],
                                      "args": arguments})
         _signals.task_enqueued.send(type(self), task_result=result)

@@ -22,9 +22,6 @@ struct ListenOptions {
   // schedule and full disk, on the listener's thread and without a lock held. No peer is served
   // until it returns. It must not close the store. Exceptions are ignored.
   std::function<void(std::string_view)> log;
-  // Gives the requests of Tay's SDK the defaults of a JobStore: ten attempts, and an interval's
-  // first run after one period. Tay's own are one attempt, and a first run at once.
-  bool legacy_defaults = false;
   // Each worker takes jobs from the queues in turn, instead of the oldest job of any queue.
   bool fair_queues = false;
   // The jobs of a worker that disconnects use no attempt, but each then runs alone on a worker. If

@@ -55,7 +55,7 @@ struct JobNotes {
   std::string lock;
   std::string lock_holder;  // only the store's owner knows it
   std::optional<std::uint64_t> expires_at;
-  std::optional<std::uint64_t> runs;     // unset if an earlier release's server has answered
+  std::optional<std::uint64_t> runs;     // unset if the notes cannot be read
   std::uint64_t forfeited_attempts = 0;  // among the job's `attempt`; they never ran
   std::string json;
 };
@@ -196,7 +196,6 @@ struct JobService {
   std::function<bool()> stop;                        // polled
   std::function<void(const JobServerStatus&)> tick;  // several times a second, once it listens
   std::chrono::milliseconds drain{30'000};  // how long running jobs are awaited after `stop`
-  bool legacy_defaults = false;
   bool fair_queues = false;
   bool isolate_crashes = false;
   bool cancel_replaced_schedules = false;

@@ -168,16 +168,12 @@ std::string put_schedule(SharedJobs& jobs, const std::string& id, const std::str
 }
 
 Result<std::string> listen_for_jobs(SharedJobs& jobs, const std::string& socket_path,
-                                    std::uint32_t mode, bool fair_queues, bool isolate_crashes,
-                                    bool cancel_replaced_schedules, bool legacy_defaults,
+                                    std::uint32_t mode, bool cancel_replaced_schedules,
                                     std::uint32_t schedule_timeout_ms) {
   tay::ListenOptions options;
   options.socket_path = socket_path;
   options.socket_mode = mode;
   options.schedule_timeout_ms = schedule_timeout_ms;
-  options.legacy_defaults = legacy_defaults;
-  options.fair_queues = fair_queues;
-  options.isolate_crashes = isolate_crashes;
   options.cancel_replaced_schedules = cancel_replaced_schedules;
   return jobs.use()->listen(options);
 }

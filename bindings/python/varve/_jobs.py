@@ -185,14 +185,12 @@ class JobStore(Schedules):
 
     def listen(self, socket_path: str | os.PathLike[str] | None = None, *,
                mode: int = 0o600, fair_queues: bool = False, isolate_crashes: bool = False,
-               cancel_replaced_schedules: bool = False, legacy_defaults: bool = False,
-               schedule_timeout_ms: int = 30_000) -> str:
+               cancel_replaced_schedules: bool = False, schedule_timeout_ms: int = 30_000) -> str:
         """Serves JobClient, `varve job` and Tay's SDK on a Unix socket until the store is closed.
         Returns the socket's path, by default the one that the SDK looks for. Any process that
-        `mode` (0o600 or 0o660) admits can read, change and run every job. The other options are
-        those of `varve job serve`."""
-        return self._native.listen(os.fsencode(socket_path or ""), mode, fair_queues,
-                                   isolate_crashes, cancel_replaced_schedules, legacy_defaults,
+        `mode` (0o600 or 0o660) admits can read, change and run every job. `fair_queues` and
+        `isolate_crashes` have no effect. The other options are those of `varve job serve`."""
+        return self._native.listen(os.fsencode(socket_path or ""), mode, cancel_replaced_schedules,
                                    schedule_timeout_ms)
 
     def drain(self, timeout: float = 30) -> int:
@@ -290,7 +288,8 @@ class JobStore(Schedules):
         return _job(self._native.cancel(job_id))
 
     def retry(self, job_id: str) -> Job:
-        """Makes a retryable or discarded job available now."""
+        """Makes a retryable or discarded job available now. Refused with the reason
+        `still_running` while a worker on the socket may still run its function."""
         return _job(self._native.retry(job_id))
 
     def find(self, job_id: str) -> Job | None:

@@ -157,14 +157,6 @@ JobTerms terms_for(const model::JobChange& change, const WriteRequest& request) 
           change.expires_after_ms.value_or(k_nil), request.options.contains("own-timeout")};
 }
 
-// Adds the remedy if the owner does not know what was asked for.
-void explain_old_owner(Error& error, const model::JobChange& change, const JobTerms& terms) {
-  if ((change.stops && error.reason == reasons::k_unknown_type) ||
-      (!terms.empty() && error.reason == "invalid_options")) {
-    error.message += "; the store's server is from Varve 0.7 or earlier, so restart it";
-  }
-}
-
 Result<WriteReport> change_through_owner(io::FileSystem& files, const std::string& path,
                                          const model::JobChange& change, const JobTerms& terms,
                                          const Id& id) {
@@ -294,9 +286,6 @@ Result<WriteReport> apply_job_change(io::FileSystem& files, const std::string& p
       return direct;
     }
     auto asked = change_through_owner(files, path, change, terms, id);
-    if (!asked) {
-      explain_old_owner(asked.error(), change, terms);
-    }
     if (asked || asked.error().reason != reasons::k_no_listener) {
       return asked;
     }

@@ -146,9 +146,6 @@ Result<Json> browse_served(io::FileSystem& files, const std::string& path, const
   for (const std::string type : {"jobs", "summary", "schedules"}) {
     if (type == "jobs" || with_summary) {
       VARVE_ASSIGN(const Bytes reply, ask_owner(files, path, type, page, k_listing_timeout));
-      if (type == "jobs" && !MapFields(reply).has("newest")) {
-        return fail(ErrorCode::unsupported, reasons::k_unknown_type, "the server cannot sort jobs");
-      }
       out.set(type, Json::raw(value_json(reply)));
     }
   }
@@ -268,10 +265,8 @@ Result<bool> ask_for_jobs(io::FileSystem& files, const std::string& path,
       fields.set("line", listing.int64_as_string ? "string" : "number");
     }
     const auto reply = ask_owner(files, path, "jobs", std::move(fields), k_listing_timeout);
-    // A reply without `newest` is from an earlier release, which ignores a part of the request.
-    if (!reply || !MapFields(*reply).has("newest") ||
-        (after.empty() &&
-         std::min(asked, MapFields(*reply).integer("matches")) > k_max_asked_jobs)) {
+    if (!reply || (after.empty() &&
+                   std::min(asked, MapFields(*reply).integer("matches")) > k_max_asked_jobs)) {
       return false;
     }
     MapFields in(*reply);

@@ -36,6 +36,11 @@ std::unexpected<Error> no_listener(const std::string& store_path, const std::str
               store_path);
 }
 
+// Of a reply to `hello`. Tay's own engine would ignore `store`, and release 0.9 has no `protocol`.
+bool is_from_varve(const MapFields& reply) {
+  return reply.has("protocol") || reply.has("supervises");
+}
+
 // Finds the socket of a store's owner, as job_socket.hpp describes.
 class OwnerSearch {
  public:
@@ -117,8 +122,7 @@ class OwnerSearch {
     const auto greeted = owner->exchange(greeting);
     is_silent_ = !greeted;
     const auto reply = accepted_reply(greeted.value_or(""));
-    // Tay's own engine would ignore `store`.
-    if (!reply || (!is_in_store && !MapFields(*reply).has("serves_tasks"))) {
+    if (!reply || (!is_in_store && !is_from_varve(MapFields(*reply)))) {
       return no_listener(
           store_path_,
           " (" + path + (greeted ? " belongs to another store)" : " does not answer)"));
@@ -230,10 +234,6 @@ Result<Bytes> ask_owner(io::FileSystem& files, const std::string& store_path, st
   auto out = accepted_reply(*reply);
   if (!out) {
     out.error().path = store_path;
-    if (out.error().reason == reasons::k_unknown_type) {
-      out.error().message =
-          "the running server is from an earlier release, which cannot do this; restart it";
-    }
   }
   return out;
 }

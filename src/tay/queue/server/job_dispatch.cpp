@@ -157,7 +157,7 @@ bool JobProtocol::send_run(JobPeer& peer, std::string_view id, const JobPeer::Ru
     fields.set("inserted_at", job.inserted_at_ms)
         .set("max_attempts", job.definition.max_attempts)
         .set("interrupted", run.owner.interrupted)
-        .set("alone", peer.must_run_alone(run))
+        .set("alone", run.must_run_alone())
         .set("started_at", job.attempted_at_ms.value_or(0));
     if (const JobTerms* const terms = engine_.terms().find(job.id, job.inserted_at_ms);
         terms != nullptr && terms->has_own_timeout) {

@@ -2,8 +2,7 @@
 // The requests on many jobs. Each handles one page, sorted by id or with `newest` by age, so that
 // other requests do not wait long. `states`, `queues`, `task`, `job_id` and `error` select jobs;
 // `after` is the last reply's `next`. `error` is applied within the page, which may thus be empty
-// although more follow. `held` among the `states` admits only the jobs that a salvage has held: an
-// earlier release refuses that, where it would ignore a member of its own and change all jobs.
+// although more follow. `held` among the `states` admits only the jobs that a salvage has held.
 #include <algorithm>
 #include <array>
 #include <utility>

@@ -88,6 +88,8 @@ struct JobPeer {
     bool timed_out = false;
     bool is_told_to_stop = false;
     std::uint64_t spent_ms = 0;  // of its timeout, before it was claimed from an earlier server
+
+    bool must_run_alone() const { return lost_workers >= k_alone_level; }
   };
   struct Lease {
     std::uint64_t id = 0;
@@ -136,10 +138,6 @@ struct JobPeer {
   bool takes_jobs() const { return !demand.tasks.empty() || demand.all_tasks || wants_offers; }
   // A stopping worker keeps a silent connection open for the calls that its jobs left running.
   bool has_left() const { return !takes_jobs() && runs.size() == silent_runs; }
-  // A worker of an earlier release does not name its process, so each suspect runs alone there.
-  bool must_run_alone(const Run& run) const {
-    return run.lost_workers >= (process.empty() ? k_suspect_level : k_alone_level);
-  }
 };
 
 class JobProtocol {
@@ -245,9 +243,6 @@ class JobProtocol {
   Result<Json> job_reply(Request& request, JobEngine::Index index) const;
   // Null unless the job's current run has reported some.
   const Json* progress_of(JobEngine::Index index) const;
-  bool has_tay_defaults(const JobPeer& peer) const {
-    return !peer.is_varve && !options_.legacy_defaults;
-  }
   bool is_this_store(std::string_view token);
   // True if the peer has yet to answer an offer.
   bool offer_tasks(JobPeer& peer);

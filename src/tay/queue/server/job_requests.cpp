@@ -17,6 +17,8 @@ namespace varve::tay {
 
 namespace {
 
+// Of Varve's additions. It rises with each release that adds something on which a client may rely.
+constexpr std::uint64_t k_protocol = 1;
 constexpr std::size_t k_max_tasks_per_peer = 4096;
 constexpr std::size_t k_max_process_name_bytes = 64;
 constexpr std::uint64_t k_max_peer_capacity = 65'535;
@@ -174,6 +176,12 @@ Result<Json> JobProtocol::hello(Request& request) {
   if (is_given(in, "store") && !is_this_store(in.text("store"))) {
     return bad_call("other_store", "the socket belongs to another store");
   }
+  // Such a worker cancels schedules as it starts, which would pass for an operator's decision.
+  if (in.text("runtime_id") == "varve.tasks" && !in.has("lease_lock")) {
+    return bad_call("old_client",
+                    "this process has varve.tasks from Varve 0.8 or earlier, which the server does "
+                    "not support; upgrade and restart it");
+  }
   if (is_given(in, "lease")) {
     VARVE_TRY(grant_lease(request));
   }
@@ -197,7 +205,9 @@ Result<Json> JobProtocol::hello(Request& request) {
   if (is_given(in, "host")) {
     request.peer.host = cut_text(in.text("host"), k_max_process_name_bytes);
   }
+  // Release 0.9 does not know `protocol`, and needs the five members after it.
   return Json::object()
+      .set("protocol", k_protocol)
       .set("serves_tasks", true)
       .set("offers_tasks", true)
       .set("takes_heartbeats", true)
@@ -348,9 +358,9 @@ Result<Json> JobProtocol::job_reply(Request& request, JobEngine::Index index) co
 }
 
 Result<Json> JobProtocol::enqueue(Request& request) {
-  VARVE_ASSIGN(JobRequest wanted,
-               read_job_request(
-                   request.in, has_tay_defaults(request.peer) ? k_tay_attempts : k_varve_attempts));
+  VARVE_ASSIGN(
+      JobRequest wanted,
+      read_job_request(request.in, request.peer.is_varve ? k_varve_attempts : k_tay_attempts));
   JobId id = wanted.id ? *wanted.id : engine_.new_id();
   if (is_given(request.in, "unique")) {
     id = keyed_job_id(wanted.definition.worker_key, request.in.text("unique"), id);
@@ -450,7 +460,7 @@ Result<Json> JobProtocol::schedule(Request& request) {
   } else {
     ValueWriter(options).map(0);
   }
-  if (has_tay_defaults(request.peer)) {
+  if (!request.peer.is_varve) {
     VARVE_ASSIGN(definition, read_schedule_request(in, 0, k_tay_attempts));
     start.at_once = true;
   }
@@ -464,7 +474,7 @@ Result<Json> JobProtocol::schedule(Request& request) {
   VARVE_ASSIGN(const JobRequest job, read_job_request(in, k_varve_attempts));
   VARVE_ASSIGN(const ScheduleInfo made,
                scheduler_.put(id, definition, start, job.terms,
-                              has_tay_defaults(request.peer) ? ByteSpan(options) : ByteSpan()));
+                              request.peer.is_varve ? ByteSpan() : ByteSpan(options)));
   if (before && before->cancelled) {
     notes_.push_back("the cancelled schedule '" + id + "' was declared again, and runs again");
   }
@@ -506,11 +516,6 @@ Result<Json> JobProtocol::schedule_status(Request& request) {
 
 Result<Json> JobProtocol::cancel_schedule(Request& request) {
   const std::string id = storable_schedule_id(request.in.text("schedule_id"));
-  // A worker of an earlier release asks for this whenever it starts without the schedule.
-  if (request.peer.runtime == "varve.tasks") {
-    VARVE_TRY(worker_schedules_.withdraw_unless_declared(id));
-    return schedule_status(request);
-  }
   VARVE_TRY(worker_schedules_.forget_withdrawal(id));
   VARVE_ASSIGN(const ScheduleInfo ended, scheduler_.cancel(id));
   return std::move(schedule_reply(ended).set("declared", declarations_.has_peer(ended.id)));

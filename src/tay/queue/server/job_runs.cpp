@@ -302,7 +302,7 @@ JobProtocol::Ending JobProtocol::ending_at_disconnect(const JobPeer& peer, const
   const auto company =
       run.lost_workers >= k_suspect_level ? quarantine_.company(peer.process, run.job) : suspects;
   const bool was_alone =
-      peer.is_varve ? peer.must_run_alone(run) || company == none : peer.alone == run.job;
+      peer.is_varve ? run.must_run_alone() || company == none : peer.alone == run.job;
   note_failure(run.job, was_alone ? "the worker disconnected while it ran this job alone"
                                   : "the worker disconnected during the run");
   if (options_.isolate_crashes && peer.is_varve) {

@@ -160,14 +160,6 @@ Result<void> WorkerSchedules::withdraw(const std::string& id, const std::string&
   return {};
 }
 
-Result<void> WorkerSchedules::withdraw_unless_declared(const std::string& id) {
-  VARVE_ASSIGN(const ScheduleInfo schedule, scheduler_.find(id));
-  if (schedule.cancelled || deciding_worker(id) != nullptr) {
-    return {};
-  }
-  return withdraw(id, "a worker of an earlier release");
-}
-
 Result<void> WorkerSchedules::reconcile() {
   const std::uint64_t now = engine_.elapsed_ms();
   Result<void> out;

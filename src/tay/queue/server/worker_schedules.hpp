@@ -34,8 +34,6 @@ class WorkerSchedules {
   // Returns the milliseconds until it may have work; unset for never.
   std::optional<std::uint64_t> tend();
 
-  // For a worker of an earlier release, which cancels a schedule itself.
-  Result<void> withdraw_unless_declared(const std::string& id);
   // For an operator's cancellation.
   Result<void> forget_withdrawal(const std::string& id);
 

@@ -397,8 +397,6 @@ const Registration k_job({
           "serve: a job whose worker died runs alone, and uses an attempt if that worker dies too"},
          {"cancel-replaced-schedules", "",
           "serve: cancel a task's old schedule when an SDK declares only a new one"},
-         {"legacy-defaults", "",
-          "serve: give an SDK's jobs ten attempts, and its intervals a first run after one period"},
          {"schedule-timeout", "DURATION",
           "serve: the timeout of jobs that an SDK schedules without one (default 30s)"},
          {"temporary", "ROLE",

@@ -79,7 +79,7 @@ async def share():
     else:
         await shared[0]
 
-@app.on_failure
+@app.on_discard
 def alert(job, arguments, error):
     asyncio.run(asyncio.sleep(0))  # a plain hook may block
     note(f"{job.task} failed")
@@ -126,7 +126,7 @@ class Loop(Application):
         self.stop(worker)
         self.assertEqual([self.notes()[one] for one in (
             "other", "brief left", "brief failed", "shop.wait failed", "shop.echo failed")],
-            [1, 2, 1, 0, 3])
+            [1, 2, 1, 1, 3])
 
     def test_a_policy_limits_the_jobs_of_a_loop(self):
         self.shop.wait.using(queue="narrow").enqueue_many([("narrow",)] * 5)

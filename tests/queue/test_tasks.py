@@ -106,9 +106,9 @@ def session():
         yield
     finally:
         note("left")
-@app.on_failure
+@app.on_discard
 def broken(job, arguments, error): raise SystemExit
-@app.on_failure
+@app.on_discard
 async def alert(job, arguments, error):
     note(f"{job.task},{job.attempt},{arguments['number']},{error.args[0]}")
 @app.task(retries=1, backoff=0.01)
@@ -361,7 +361,7 @@ class Tasks(Application):
             app.around(lambda: 1 / 0)
             self.assertRaisesRegex(JobFailed, "ZeroDivision", app.task(lookup).enqueue().result)
         self.assertRaisesRegex(TypeError, "contextmanager", app.around, lambda: (yield))
-        self.assertRaisesRegex(TypeError, "job, arguments", app.on_failure, lambda error: None)
+        self.assertRaisesRegex(TypeError, "job, arguments", app.on_discard, lambda error: None)
 
     def test_schedules_follow_the_code(self):
         for option, cancelled in ("every=0.05", False), ("cron='0 8 * * *'", False), ("", True):

@@ -186,7 +186,7 @@ class Interpreter(Application):
 @app.task
 def total(prices: Unknown[int], scale: missing.Type = 1) -> Unknown:
     return sum(prices)
-@app.on_failure
+@app.on_discard
 def alert(job: Unknown, arguments, error): ...
 """)
         self.worker("--processes", "1")

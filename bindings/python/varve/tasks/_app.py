@@ -37,7 +37,7 @@ T = TypeVar("T")
 _Context = TypeVar("_Context", bound=Callable[[], Manager])
 _Lifespan = TypeVar("_Lifespan", bound=Callable[..., Manager])
 _Calls = Iterable[tuple[Any, ...] | Mapping[str, Any]]
-_FailureHook = Callable[[CurrentJob, dict[str, Any], BaseException], object]
+_DiscardHook = Callable[[CurrentJob, dict[str, Any], BaseException], object]
 _MAX_RETRIES = 65_534
 MAX_ASYNC_JOBS = 65_535
 _JITTER = 0.1  # so that jobs which failed together do not return together
@@ -60,14 +60,6 @@ def _address_of(path: _Path, socket: _Path | None,
         log.warning("the address of %s is taken for a directory; a server's address has the form "
                     "tls://HOST:PORT", path.rpartition("@")[2])
     return Address(os.path.abspath(path), os.path.abspath(socket) if socket else None)
-
-
-def _checked_hook(kind: str, hook: _FailureHook) -> _FailureHook:
-    try:
-        signature_of(hook, follow_wrapped=True).bind(None, None, None)
-    except TypeError:
-        raise TypeError(f"{kind} takes a function of (job, arguments, error)") from None
-    return hook
 
 
 def _name_of(function: Callable[..., Any]) -> str:
@@ -349,8 +341,7 @@ class App:
         self._lifespans: list[Callable[[], Manager]] = []
         # These two describe the lifespans that this process has entered.
         self._has_async_lifespan = self._has_lost_lifespan = False
-        self._failure_hooks: list[_FailureHook] = []
-        self._discard_hooks: list[_FailureHook] = []
+        self._discard_hooks: list[_DiscardHook] = []
         self._clients: dict[int, Client] = {}  # by process
         self._memory: MemoryQueue | None = None
         self._typed, self.state = typed, types.SimpleNamespace()
@@ -436,16 +427,15 @@ class App:
             self._lifespans.append(context)
         return context
 
-    def on_failure(self, hook: _FailureHook) -> _FailureHook:
-        """Calls `hook(job, arguments, error)` when a job raises and will not be retried."""
-        self._failure_hooks.append(_checked_hook("on_failure", hook))
-        return hook
-
-    def on_discard(self, hook: _FailureHook) -> _FailureHook:
+    def on_discard(self, hook: _DiscardHook) -> _DiscardHook:
         """Calls `hook(job, arguments, error)` when a job that has run is stored as discarded or
         cancelled, also after a timeout or the death of its process. `error` is the exception of
         its last run, or else a JobFailed."""
-        self._discard_hooks.append(_checked_hook("on_discard", hook))
+        try:
+            signature_of(hook, follow_wrapped=True).bind(None, None, None)
+        except TypeError:
+            raise TypeError("on_discard takes a function of (job, arguments, error)") from None
+        self._discard_hooks.append(hook)
         return hook
 
     def job(self, job_id: str) -> JobHandle[Any]:

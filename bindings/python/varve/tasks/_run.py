@@ -4,7 +4,6 @@ import asyncio
 import concurrent.futures
 import contextlib
 import contextvars
-import functools
 import inspect
 import re
 import time
@@ -123,10 +122,6 @@ class Runner:
                 error.args = (_TIMED_OUT,)
             raise
 
-    async def call_hook(self, hook: Callable[[], Any], seconds: float) -> None:
-        if inspect.isawaitable(called := hook()):
-            await self.complete(called, seconds)
-
 
 class _InlineRunner(Runner):
     """Inside the `complete` of another runner, which enforces the timeout."""
@@ -142,11 +137,6 @@ class LoopRunner(Runner):
                  is_interruption: Callable[[BaseException], bool] = lambda _: False) -> None:
         super().__init__(None, is_interruption)
         self._revoked, self._deadline = revoked, deadline
-
-    async def call_hook(self, hook: Callable[[], Any], seconds: float) -> None:
-        self._revoked, self._deadline = asyncio.get_running_loop().create_future(), 0
-        if hasattr(called := await asyncio.to_thread(hook), "__await__"):
-            await self.complete(called, seconds)
 
     async def complete(self, awaitable: Awaitable[Any], seconds: float) -> Any:
         work = asyncio.ensure_future(awaitable)
@@ -181,8 +171,8 @@ class RevocableRunner(Runner):
         return self.block(race())
 
 
-async def _fail(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner: Runner,
-                error: BaseException, last: bool, variables: contextvars.Context) -> Outcome:
+def _fail(task: Task[Any, Any], job: CurrentJob, error: BaseException, last: bool,
+          variables: contextvars.Context) -> Outcome:
     described, advice = _describe(error), ""
     in_test = task._app._test_queue() is not None
     if (in_test or not task._app._async_jobs) and _OTHER_LOOP.search(described["traceback"]):
@@ -194,14 +184,6 @@ async def _fail(task: Task[Any, Any], job: CurrentJob, arguments: Message, runne
     variables.run(log.exception, "job %s (%s) failed in attempt %d of %d, %s%s", job.id, task.name,
                   job.attempt, job.max_attempts,
                   "and will not be retried" if last else "and is retried", advice)
-    for hook in task._app._failure_hooks if last else ():
-        try:
-            await runner.call_hook(functools.partial(hook, job, arguments, error),
-                                   task._timeout_ms / 1000)
-        except KeyboardInterrupt:
-            raise
-        except BaseException:  # the job keeps its own error
-            log.exception("an on_failure hook failed for job %s (%s)", job.id, task.name)
     return Outcome("failed", {"error": described, "last": last}, error)
 
 
@@ -328,9 +310,8 @@ async def _outcome(task: Task[Any, Any], job: CurrentJob, arguments: Message,
             log.warning("job %s (%s) failed after Ctrl-C, which also reached the programs that it "
                         "ran; it runs again without using an attempt", job.id, task.name)
             return _postpone(_INTERRUPTED_DELAY_MS)
-        failure = await _fail(task, job, arguments, runner, error,
-                              gives_up or job.attempt >= job.max_attempts,
-                              attempt.variables or contextvars.copy_context())
+        failure = _fail(task, job, error, gives_up or job.attempt >= job.max_attempts,
+                        attempt.variables or contextvars.copy_context())
         return _skipped(failure) if is_refused else failure
     if (seconds := time.monotonic() - attempt.began) > _BRIEF_RUN_SECONDS and job.cancelled:
         log.info("job %s (%s) was cancelled, and returned after %.3f s; its result is ignored",

@@ -65,8 +65,7 @@ class Application(Served):
         self.write("shop.py", text)
         sys.modules["shop"] = shop = types.ModuleType("shop")
         exec(compile(text, "shop.py", "exec"), vars(shop))
-        self.addCleanup(lambda: [one._server.stop() for one in shop.app._clients.values()
-                                 if one._server])
+        self.addCleanup(lambda: [one.stop_servers() for one in shop.app._clients.values()])
         return shop
 
     def failure(self, handle):

@@ -207,15 +207,26 @@ class Remote(Application):
         self.assertEqual(worker.wait(PATIENCE_S), 0)
         self.assertEqual((job.state(), self.notes()["began"]), ("completed", 1))
 
-    def test_a_stopping_worker_names_the_result_that_it_could_not_deliver(self):
-        job = self.shop(f"lease={SHORT_LEASE}").gated.enqueue()
-        worker = self.worker()
-        self.await_note("began")
-        self.server.kill()
-        self.server.wait()
-        worker.terminate()
-        self.write("gate", "")
-        self.await_log(f"whatever their results here: {job.id}")
+    def test_a_stopping_worker_keeps_its_result_beyond_the_lease_until_a_second_signal(self):
+        shop = self.shop(f"lease={SHORT_LEASE}")
+        for gives_up in False, True:
+            for name in "notes", "log":
+                self.write(name, "")
+            job, worker = shop.gated.enqueue(), self.worker()
+            self.await_note("began")
+            self.server.kill()
+            self.server.wait()
+            worker.terminate()
+            self.write("gate", "")
+            self.await_log("another signal drops them")
+            if gives_up:
+                self.stop(worker)
+                self.await_log(f"whatever their results here: {job.id}")
+            else:
+                self.server = self.serve()
+                self.assertEqual(worker.wait(PATIENCE_S), 0)
+                self.assertEqual((job.state(), self.notes()["began"]), ("completed", 1))
+            os.remove("gate")
 
     def test_a_worker_stops_while_the_server_is_away(self):
         self.shop()

@@ -119,7 +119,7 @@ class Restarted(Application):
     def setUp(self):
         super().setUp()
         self.shop = self.load(SHOP)
-        self.server = self.serve("--create", "--drain", "0")
+        self.server = self.serve("--create")
 
     def end_server(self, number=signal.SIGKILL):
         self.server.send_signal(number)
@@ -128,7 +128,7 @@ class Restarted(Application):
     def restart(self, number=signal.SIGKILL, meanwhile=lambda: None):
         self.end_server(number)
         meanwhile()
-        self.server = self.serve("--isolate-crashes", "--drain", "50ms")
+        self.server = self.serve()
 
     def began(self, task, name, key=""):
         handle = task.using(lock=key or None).enqueue(name, *[key] * bool(key))
@@ -193,17 +193,25 @@ class Survival(Restarted):
                 self.assertEqual((handle.state(), len(handle.result())), ("completed", 500_000))
                 os.remove("gate")
 
-    def test_a_stopping_worker_gives_up_on_an_absent_or_frozen_server_and_says_so(self):
-        for kind, number in ("processes", signal.SIGKILL), ("loop", signal.SIGKILL), (
-                "threads", signal.SIGSTOP), ("loops", signal.SIGSTOP):
+    def test_a_stopping_worker_keeps_its_results_until_a_second_signal(self):
+        for kind, number, gives_up in [
+                ("processes", signal.SIGKILL, True), ("loop", signal.SIGKILL, False),
+                ("threads", signal.SIGSTOP, False), ("loops", signal.SIGSTOP, True)]:
             with self.subTest(kind):
+                self.log.write_text("")
+                os.remove("jobs/.varve-server")  # so that there is no stand-in
                 worker = self.worker(*KINDS[kind], env={**os.environ, "PATIENCE": "2"})
                 handle = self.began(self.shop.alarge if "loop" in kind else self.shop.large, kind)
                 self.server.send_signal(number)
+                worker.terminate()
                 self.write("gate", "")
-                self.stop(worker)
-                self.assertRegex(self.log.read_text(), f"no server has taken .*{handle.id}")
+                self.await_log("another signal drops them")
+                if gives_up:
+                    self.stop(worker)
+                    self.assertRegex(self.log.read_text(), f"no server has taken .*{handle.id}")
                 self.restart()
+                self.assertEqual(worker.wait(PATIENCE_S), 0)
+                self.assertEqual(handle.state() == "completed", not gives_up)
                 self.assertNotEqual(handle.state(), "executing")
                 handle.cancel()
                 os.remove("gate")

@@ -17,8 +17,8 @@ from served import PATIENCE_S, until
 
 # isort: split
 from varve.tasks import JobFailed, QueueError
-from varve.tasks._client import TemporaryServer
 from varve.tasks._commit import _MAX_ARGUMENT_NODES, _MAX_NAME_BYTES
+from varve.tasks._servers import TemporaryServer
 
 SHOP = NOTE + """
 import asyncio, http.client, os, subprocess, time

@@ -14,8 +14,8 @@ from ._app import App, Task
 from ._client import QueueError
 from ._handle import JobFailed, JobHandle
 from ._info import Attempt, JobInfo
+from ._job import CurrentJob, GiveUp, RetryLater, current_job
 from ._progress import Progress, report_progress
-from ._run import CurrentJob, GiveUp, RetryLater, current_job
 from ._testing import MemoryJob, MemoryQueue
 
 __all__ = ["App", "Attempt", "CurrentJob", "GiveUp", "JobFailed", "JobHandle", "JobInfo",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Finding the socket of a store's server; src/tay/queue/server/job_socket.hpp describes the search."""
+"""Finding the socket of a store's server; see src/tay/queue/server/job_socket.hpp."""
 import contextlib
 import fcntl
 import os
@@ -12,10 +12,11 @@ from collections.abc import Callable
 from typing import Protocol
 
 _NOTE = ".varve-socket"
+OWNER_LOCK = ".tay-owner.lock"
 _INNER_SOCKET = f"epochs/{_NOTE}"
 # A shared lock on a byte from here on is a signal; see src/io/range_lock.hpp.
 _SIGNALS_BEGIN = 2**62
-_LISTENING, _WANTS_INNER_SOCKET = 32, 34  # on the store's directory
+_SERVING, _LISTENING, _WANTS_INNER_SOCKET = 16, 32, 34  # on the store's directory
 _FLOCK = struct.Struct("hhqqi4x")
 
 Adopt = Callable[[socket.socket], None]  # hands over the socket that `greet` is to use
@@ -62,6 +63,11 @@ class _Directory:
         return found == (fcntl.F_RDLCK, os.SEEK_SET, _SIGNALS_BEGIN + signal, 1)
 
 
+def has_server(path: str) -> bool:
+    """Whether one runs or is starting on that store, even if it does not answer."""
+    return _Directory(path).is_held(_SERVING)
+
+
 class Address:
     """Of the server of the store at `path`. With `socket`, no other socket is tried."""
 
@@ -86,7 +92,7 @@ class Address:
 
     def token(self) -> str:
         """What identifies the store, as far as this process can see it."""
-        for path in os.path.join(self.path, ".tay-owner.lock"), self.path:
+        for path in os.path.join(self.path, OWNER_LOCK), self.path:
             with contextlib.suppress(OSError):
                 found = os.stat(path)
                 return f"{found.st_dev}:{found.st_ino}"

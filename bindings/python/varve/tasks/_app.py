@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Declaring tasks and enqueueing their jobs."""
-import asyncio
 import copy
 import datetime
 import functools
@@ -16,13 +15,15 @@ from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from typing import Any, Generic, ParamSpec, Protocol, TypeVar, overload
 
 from ._address import Address
-from ._client import JOBS_PER_WRITE, Client, Exchange, QueueError, TemporaryServer, accepted, frame
+from ._client import JOBS_PER_WRITE, Exchange, QueueError, accepted, frame
 from ._commit import DeferredJob
 from ._contexts import Manager, check_factory
 from ._handle import JobHandle
 from ._info import JobInfo, list_jobs
+from ._job import CurrentJob
 from ._log import log
-from ._run import CurrentJob
+from ._producer import Client, in_thread
+from ._servers import TemporaryServer
 from ._terms import LockPattern, checked_lock, expiry_ms, expiry_options, timeout_ms
 from ._testing import MemoryQueue, Testing
 from ._values import Duration, Message, check_arguments, milliseconds, signature_of
@@ -174,7 +175,7 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
         """As `enqueue`, without blocking the event loop."""
         if self._session is not None:  # which does not block, and belongs to the caller's thread
             return self.enqueue(*args, **kwargs)
-        return await asyncio.to_thread(lambda: self.enqueue(*args, **kwargs))
+        return await in_thread(lambda: self.enqueue(*args, **kwargs))
 
     @overload
     def enqueue_many(self: Task[P, Coroutine[Any, Any, T]],
@@ -300,13 +301,15 @@ class App:
     """The tasks of the queue in the directory `path`, which is created when it is first used.
     Threads and forked processes may share an App. A duration is seconds or a timedelta.
 
-    A process that finds no server starts a temporary one, unless `start_server` is False. A call
-    waits up to `timeout` for a server. `retention` is how long that server keeps ended jobs; by
-    default it is the store's own, and seven days in a new store. `socket` is the server's socket,
-    for a process that cannot see the store, which then starts no server. `async_jobs` is the
-    default of the worker's `--async-jobs`. With `typed`, arguments and results arrive as what
-    their annotations name, which needs pydantic. `lifespan` is passed to the method of that name,
-    and `state` is a namespace for what it creates.
+    A process that finds no server starts a temporary one. If `start_server` is False, it only
+    starts a stand-in for a permanent server, which never creates a store or starts a job. Calls
+    fail once no server has answered for `timeout`; inside a job, they wait until the job's own.
+    `retention` is how long a temporary server keeps ended jobs; by default it is the store's own,
+    and seven days in a new store. `socket` is the server's socket, for a process that cannot see
+    the store, which then starts no server. `async_jobs` is the default of the worker's
+    `--async-jobs`. With `typed`, arguments and results arrive as what their annotations name, which
+    needs pydantic. `lifespan` is passed to the method of that name, and `state` is a namespace for
+    what it creates.
 
     On another machine, `path` is `tls://HOST:PORT`. The server is verified by the authority in
     `ca_file`, or else by those of the system. `cert_file` and `key_file` identify this client.
@@ -460,8 +463,8 @@ class App:
                     task: Task[Any, Any] | str | None = None, error: str | None = None,
                     before: JobInfo | None = None, limit: int | None = 100) -> list[JobInfo]:
         """As `jobs`, without blocking the event loop."""
-        return await asyncio.to_thread(self.jobs, state=state, queue=queue, task=task, error=error,
-                                       before=before, limit=limit)
+        return await in_thread(lambda: self.jobs(state=state, queue=queue, task=task, error=error,
+                                                 before=before, limit=limit))
 
     def _decode_result(self, name: str, stored: Any) -> Any:
         task = self._tasks.get(name)
@@ -483,11 +486,15 @@ class App:
     def _deferred(self, request: bytes) -> DeferredJob:
         return DeferredJob(self._address.store_word, self._lasting_exchange(), request)
 
+    def _client(self) -> Client:
+        if (client := self._clients.get(os.getpid())) is None:
+            server = (TemporaryServer(self._path, "producer", self._server_options)
+                      if self._starts_server else None)
+            client = self._clients.setdefault(os.getpid(),
+                                              Client(self._address, self._timeout, server))
+        return client
+
     def _exchange(self, frames: Sequence[bytes]) -> list[Message]:
         if (memory := self._test_queue()) is not None:
             return memory._exchange(frames)
-        if (client := self._clients.get(os.getpid())) is None:
-            server = TemporaryServer(self._path, "producer", self._server_options)
-            client = self._clients.setdefault(os.getpid(), Client(
-                self._address, self._timeout, server if self._starts_server else None))
-        return client.exchange(frames)
+        return self._client().exchange(frames)

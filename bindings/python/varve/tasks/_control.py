@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The connection of a worker's main thread, which speaks for the worker as a whole.
 
-It declares the code's schedules for as long as it lasts (src/tay/queue/server/worker_schedules.hpp),
-learns which jobs are to be stopped, and explains failures (src/tay/queue/server/job_attempts.cpp)."""
+It declares the code's schedules for as long as it lasts, learns which jobs are to be stopped, and
+explains failures; see worker_schedules.hpp and job_attempts.cpp in src/tay/queue/server."""
 import collections
 import contextlib
 import os
@@ -84,6 +84,13 @@ class Control:
 
     def is_connected(self) -> bool:
         return self._connection is not None
+
+    def has_stand_in(self) -> bool:
+        return self._connection is not None and self._connection.is_to_stand_in
+
+    def owes_timeouts(self) -> bool:
+        """Whether runs would count as interrupted, and be repeated, if the worker exited now."""
+        return bool(self._timeouts)
 
     def poll(self, timeout: float) -> Message:
         """Returns the reply to `unclaimed`. Raises OSError or QueueError."""

@@ -8,6 +8,7 @@ from typing import Any
 from ._client import Exchange, QueueError, accepted, frame
 from ._info import ENDED, JobInfo, job_info
 from ._log import log
+from ._producer import in_thread
 from ._values import Duration, Message, milliseconds
 
 _FIRST_POLL_SECONDS = 0.001
@@ -66,7 +67,7 @@ class JobHandle[R]:
 
     async def ainfo(self) -> JobInfo:
         """As `info`, without blocking the event loop."""
-        return await asyncio.to_thread(self.info)
+        return await in_thread(self.info)
 
     def result(self, timeout: Duration | None = None) -> R:
         """Waits until the job has ended, and returns what its function returned. Raises JobFailed,
@@ -82,9 +83,9 @@ class JobHandle[R]:
     async def aresult(self, timeout: Duration | None = None) -> R:
         """As `result`, without blocking the event loop."""
         pauses = self._pauses(timeout)
-        while pause := await asyncio.to_thread(lambda: next(pauses, None)):
+        while pause := await in_thread(lambda: next(pauses, None)):
             await asyncio.sleep(pause)
-        return await asyncio.to_thread(self.result, 0)
+        return await in_thread(lambda: self.result(0))
 
     def _change(self, kind: str) -> Message | None:
         """Returns None if the job's state does not allow the change."""
@@ -113,5 +114,6 @@ class JobHandle[R]:
 
     def retry(self) -> bool:
         """Makes a discarded job available again, with all its attempts and without its expiry, or
-        ends the wait of a retryable one. Returns False if the job is in any other state."""
+        ends the wait of a retryable one. Returns False if the job is in any other state. Raises a
+        QueueError with the reason `still_running` while its function continues after a timeout."""
         return self._change("retry") is not None

@@ -120,6 +120,10 @@ class Health:
                 f"waiting for a server of {address.path} ({error}); {address.remedy()}")
             return [self._absence]
         self._answered_at, self._absence = now, ""
+        if self._control.has_stand_in():
+            self._unclaimed_since, self._other_waits = {}, []
+            return [f"waiting for a server of {address.path} (a stand-in stores jobs and results, "
+                    f"but starts no job); start `varve job serve {shlex.quote(address.path)}`"]
         self._unclaimed_since = {name: self._unclaimed_since.get(name, now)
                                  for name in reply.get("tasks", ()) if name not in self._own_tasks}
         cancel = ["varve", "job", "cancel", address.store_word, "--worker"]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""The worker's side of a lease, without I/O; src/tay/queue/server/job_leases.cpp describes the protocol.
+"""The worker's side of a lease, without I/O; src/tay/queue/server/job_leases.cpp has the rules.
 
 A slot has one conversation for as long as its lease lasts, while the server sees any number of
 connections. The Lease stands between the two, and repeats on each new connection what the server

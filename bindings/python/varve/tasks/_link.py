@@ -2,8 +2,8 @@
 """The connection of a slot, which outlasts its server if that grants a local lease.
 
 Such a lease lasts while this process locks its byte in a file that the server has passed to it; see
-src/tay/queue/files/local_leases.hpp. Nothing here is therefore urgent: a job may hold the GIL, or the
-worker be paused, for any time. Until a server is back, requests wait in the Lease.
+src/tay/queue/files/local_leases.hpp. Nothing here is therefore urgent: a job may hold the GIL, or
+the worker be paused, for any time. Until a server is back, requests wait in the Lease.
 
 On another machine, the Relay holds the lease, and the Link ends with its first connection."""
 import contextlib
@@ -25,6 +25,7 @@ from ._values import Message
 # A blocking call returns this often, so that a frozen server cannot keep a worker from stopping.
 _SOCKET_TIMEOUT = struct.pack("ll", 0, 500_000)
 _MAX_PAUSE_SECONDS = 0.2  # between two attempts to connect
+_LAST_CHANCE_SECONDS = 1  # in which a server that answers still gets the results
 _RECEIVE_BYTES = 65_536
 # Plain integers, because operations on enums are slow.
 _BLOCKING = int(socket.MSG_NOSIGNAL)
@@ -46,17 +47,18 @@ class Report(bytes):
 
 
 class Link:
-    """`connect` makes a worker's connection. Once `is_stopping` is true and the jobs have ended, a
-    server has `patience` seconds to take their results. `is_waiting[0]` is 1 while they lack one.
+    """`connect` makes a worker's connection. Once `is_stopping` is true and the jobs have ended,
+    the link waits for a server to take their results, until `gives_up` is true. For any other
+    reply, it waits `patience` seconds. `is_waiting[0]` is 1 while results lack a server.
 
     The methods raise an OSError when the link has ended. One thread at a time may receive, and that
     must hold `attention`. Any thread may send, beat and peek."""
 
     def __init__(self, connect: Callable[[], Connection], is_stopping: Callable[[], bool],
-                 patience: float, is_waiting: Any) -> None:
-        self._connect, self._is_stopping = connect, is_stopping
+                 gives_up: Callable[[], bool], patience: float, is_waiting: Any) -> None:
+        self._connect, self._is_stopping, self._gives_up = connect, is_stopping, gives_up
         self._patience, self._is_waiting = patience, is_waiting
-        self._gives_up_at, self._pause = math.inf, RECONNECT_SECONDS
+        self._silent_since, self._pause = math.inf, RECONNECT_SECONDS
         self.attention = threading.Lock()
         self._lock = threading.RLock()  # guards the rest; a signal handler may peek
         self.is_broken = False  # the present connection
@@ -157,7 +159,7 @@ class Link:
         while (message := self.connection.take()) is not None:
             with self._lock:
                 if self._lease is None or self._lease.take_message(message):
-                    self._gives_up_at = math.inf
+                    self._silent_since, self._is_waiting[0] = math.inf, 0
                     return message
         return None
 
@@ -203,14 +205,17 @@ class Link:
         connection.close()
 
     def _check_patience(self, lease: Lease) -> None:
-        is_owing = self.is_broken and bool(lease.undelivered_jobs())
-        self._is_waiting[0] = is_owing
-        if not self._is_stopping() or lease.running_jobs():
-            self._gives_up_at = math.inf
+        is_owing = bool(lease.undelivered_jobs())
+        is_leaving = self._is_stopping() and not lease.running_jobs()
+        self._is_waiting[0] = is_owing and (self.is_broken or is_leaving)
+        if not is_leaving:
+            self._silent_since = math.inf
             return
-        self._gives_up_at = min(self._gives_up_at, time.monotonic() + self._patience)
-        if time.monotonic() >= self._gives_up_at or (self.is_broken and not is_owing):
-            self.has_ended = True
+        self._silent_since = min(self._silent_since, now := time.monotonic())
+        if is_owing:
+            self.has_ended |= self._gives_up() and now >= self._silent_since + _LAST_CHANCE_SECONDS
+        else:
+            self.has_ended |= self.is_broken or now >= self._silent_since + self._patience
 
     def reconnect(self) -> None:
         """Makes one attempt, and pauses if that fails. Only if `is_broken`."""

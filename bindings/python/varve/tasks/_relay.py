@@ -134,7 +134,9 @@ class _Link:
         lease, is_stopping = self.lease, self.slot.crew.stops_within(0)
         if self.has_ended or (is_stopping and not lease.runs):
             return False
-        return (lease.has_slot and not is_stopping) or time.monotonic() < lease.valid_until()
+        # A server that was away waits a whole lease for its workers, however long ago they renewed.
+        return ((lease.has_slot and not self.slot.crew.gives_up())
+                or time.monotonic() < lease.valid_until())
 
     def _wait_in_dial(self, server: socket.socket, events: int, seconds: float) -> bool:
         if not self._is_worth_retrying():
@@ -155,6 +157,7 @@ class _Link:
                     not_inherited.add(server)
                     self._converse(server)
                 lease.disconnect()
+                self.slot.awaits_server[0] = bool(lease.undelivered_jobs())
                 if lease.is_finished or not self._is_worth_retrying():
                     break
                 pause = (_FIRST_PAUSE_SECONDS if lease.renewed_at > renewed_at

@@ -14,10 +14,11 @@ from ._calls import Call, Calls, current_calls
 from ._contexts import Bridge, Manager, is_async
 from ._handle import failure_of
 from ._info import real_attempt
+from ._job import CurrentJob, GiveUp, RetryLater, job_deadline, running_job
 from ._log import log
 from ._progress import Reporter, current_reporter
 from ._traces import MAX_ERROR_BYTES, traceback_text
-from ._values import Duration, Message, check_json, encode, milliseconds
+from ._values import Message, check_json, encode
 
 lazy from ._app import App, Task
 
@@ -35,58 +36,14 @@ _TEST_LOOP_ADVICE = ("to share connections with an async test, run the jobs on i
                      "write `async with app.testing()`, and await `arun`, `aresult` or `aenqueue`")
 
 
-class RetryLater(Exception):
-    """Raised by a task to run again after `delay`, without using an attempt."""
-
-    def __init__(self, delay: Duration) -> None:
-        super().__init__(delay)
-        self.delay_ms = milliseconds("delay", delay)
-
-
-class GiveUp(Exception):
-    """Raised by a task to fail without further attempts."""
-
-
 class Cancelled(BaseException):
     """The job was cancelled, and its async function with it."""
 
 
-class _JobFields(NamedTuple):
-    id: str
-    queue: str
-    attempt: int  # from 1
-    inserted_at: int  # milliseconds since 1970
-    interrupted: bool = False  # a crash cut off the previous run, which may have done its work
-    task: str = ""  # its name
-    max_attempts: int = 1  # the lower of the job's limit and the task's
-
-
-class CurrentJob(_JobFields):
-    """The job whose function is running. Its `id` is the same in every attempt."""
-
-    _is_revoked: Callable[[], bool] | None = None
-
-    @property
-    def cancelled(self) -> bool:
-        """Whether the job has been cancelled or has timed out, so that the function should stop. It
-        never blocks, and any thread may read it."""
-        return self._is_revoked is not None and self._is_revoked()
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return CurrentJob, tuple(self)
-
-
-_current: contextvars.ContextVar[CurrentJob | None] = contextvars.ContextVar("job", default=None)
-
-
-def current_job() -> CurrentJob | None:
-    """The job that the calling task runs for; None if the function was called directly."""
-    return _current.get()
-
-
 def _describe(error: BaseException) -> Message:
     kind = type(error)
-    module = __package__ if kind.__module__ == __name__ else kind.__module__
+    is_own = kind.__module__ in (__name__, GiveUp.__module__)
+    module = __package__ if is_own else kind.__module__
     try:
         message = str(error)
     except Exception:
@@ -195,14 +152,16 @@ def call_discard_hooks(app: App, job: Message, error: BaseException | None,
         return
     current = CurrentJob(job["id"], job["queue"], real_attempt(job), job["inserted_at"], False,
                          job["task"], job["max_attempts"])
-    token = _current.set(current)
+    job_token, deadline_token = running_job.set(current), job_deadline.set(
+        time.monotonic() + seconds)
     for hook in app._discard_hooks:
         try:
             if inspect.isawaitable(called := hook(current, job["args"], error or failure_of(job))):
                 complete(asyncio.wait_for(called, seconds))
         except (Exception, SystemExit, asyncio.CancelledError):
             log.exception("an on_discard hook failed for job %s (%s)", job["id"], job["task"])
-    _current.reset(token)
+    running_job.reset(job_token)
+    job_deadline.reset(deadline_token)
 
 
 def _postpone(delay_ms: int) -> Outcome:
@@ -273,12 +232,14 @@ class _Attempt:
 
 async def arun(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner: Runner,
                reporter: Reporter) -> Outcome:
-    job_token, calls_token = _current.set(job), current_calls.set(calls := Calls())
+    job_token, calls_token = running_job.set(job), current_calls.set(calls := Calls())
     reporter_token = current_reporter.set(reporter)
+    deadline_token = job_deadline.set(time.monotonic() + task._timeout_ms / 1000)
     try:
         outcome = await _outcome(task, job, arguments, runner)
     finally:
-        _current.reset(job_token)
+        running_job.reset(job_token)
+        job_deadline.reset(deadline_token)
         current_calls.reset(calls_token)
         current_reporter.reset(reporter_token)
     return outcome._replace(calls=left) if (left := calls.unfinished()) else outcome

@@ -29,12 +29,13 @@ from ._announcer import Announcer, Framework
 from ._app import App, Task
 from ._calls import SharedLoop, new_loop
 from ._client import RECONNECT_SECONDS, Connection, QueueError, accepted, frame
+from ._job import CurrentJob
 from ._leftovers import Leftovers, shared_numbers
 from ._link import Link, Report
 from ._log import log
 from ._offspring import Offspring
 from ._progress import Reporter
-from ._run import CurrentJob, Outcome, RevocableRunner, Runner, run
+from ._run import Outcome, RevocableRunner, Runner, run
 from ._values import Message
 
 GRACE_SECONDS = 0.5  # in which a slot can report a run that has just timed out
@@ -106,6 +107,8 @@ class Crew:
         self.seated = mmap.mmap(-1, _SEATED.size * seats)
         self.stop_reader, self._stop_writer = os.pipe()  # readable once the worker is to stop
         self._is_stopping = shared_numbers(1)  # the same fact, without a system call
+        self._gives_up = shared_numbers(1)
+        self.starts_stand_in: Callable[[], bool] = lambda: False  # whether the worker could
         self.was_signalled = self.got_ctrl_c = False  # only in the worker's own process
         self.missing: set[str] = set()  # the tasks whose failed import was logged
         self._turn = threading.Lock()  # of the slot that starts a job next
@@ -124,6 +127,13 @@ class Crew:
     def stop(self) -> None:
         self._is_stopping[0] = 1
         os.write(self._stop_writer, b"x")
+
+    def give_up(self) -> None:
+        """The results that no server has taken are to be dropped."""
+        self._gives_up[0] = 1
+
+    def gives_up(self) -> bool:
+        return bool(self._gives_up[0])
 
     def stops_within(self, seconds: float) -> bool:
         return self.wait(seconds)[0] if seconds else bool(self._is_stopping[0])
@@ -488,7 +498,8 @@ class Slot:
     def _connect(self) -> Connection:
         return Connection(self.address, self.crew.app._timeout, slots=len(self.seats),
                           stops_jobs=self.crew.in_processes or self.is_async,
-                          wants_lease_lock=not self.is_remote)
+                          wants_lease_lock=not self.is_remote,
+                          starts_stand_in=self.crew.starts_stand_in())
 
     def _is_needed(self) -> bool:
         time.sleep(RECONNECT_SECONDS)
@@ -500,8 +511,8 @@ class Slot:
         """Returns once the worker is to stop or the slot retires, and its jobs have ended."""
         while self._is_needed():
             try:
-                link = Link(self._connect, self.crew.is_exiting, self.crew.app._timeout,
-                            self.awaits_server)
+                link = Link(self._connect, self.crew.is_exiting, self.crew.gives_up,
+                            self.crew.app._timeout, self.awaits_server)
             except (OSError, QueueError):  # the main thread reports that
                 continue
             self.local_lease[0] = link.lease_id

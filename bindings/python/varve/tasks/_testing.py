@@ -19,10 +19,10 @@ from ._client import QueueError, unframe
 from ._commit import check_value_count
 from ._contexts import aenter_lifespans, enter_lifespans
 from ._info import ENDED
+from ._job import CurrentJob, current_job
 from ._log import log
 from ._progress import Reporter
-from ._run import (CurrentJob, LoopRunner, Outcome, Runner, arun, call_discard_hooks, current_job,
-                   run)
+from ._run import LoopRunner, Outcome, Runner, arun, call_discard_hooks, run
 from ._values import Message
 
 lazy from ._app import App, Task

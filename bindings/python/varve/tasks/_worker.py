@@ -3,13 +3,14 @@
 
 Slots (_slot.py, _loop.py) run the jobs, each in a thread or a process (_process.py). The main
 thread runs no task: it replaces slots, kills those past their timeout, explains failures
-(_watch.py), reports problems (_health.py), and keeps a temporary server on standby. With threads,
-the worker is itself the process that runs the jobs, and is replaced by executing its command again.
-On another machine than the server's, the slots connect through _relay.py."""
+(_watch.py), reports problems (_health.py), and starts a server if there is none (_servers.py). With
+threads, the worker is itself the process that runs the jobs, and is replaced by executing its
+command again. On another machine than the server's, the slots connect through _relay.py."""
 import argparse
 import contextlib
 import io
 import logging
+import math
 import os
 import signal
 import sys
@@ -20,18 +21,20 @@ from typing import Any, NoReturn
 from ._address import Address
 from ._announcer import Framework
 from ._app import MAX_ASYNC_JOBS, App
-from ._client import RECONNECT_SECONDS, QueueError, TemporaryServer
+from ._client import RECONNECT_SECONDS, QueueError
 from ._control import Control
 from ._health import Health
 from ._log import PrintableFormatter, log
 from ._loop import LoopSlot
 from ._process import SIGNALS, WATCH_SECONDS, Child, Command, Life, reset_signals
+from ._servers import TemporaryServer, stand_in_for
 from ._slot import Crew, Retirement, Slot
 from ._watch import Watch
 
 lazy from ._relay import Relay  # which needs ssl
 
 _RETRY_SECONDS = 2  # between the starts of a process whose lifespan fails
+_RESULT_PATIENCE_SECONDS = 3  # in which a stand-in has usually taken a stopping worker's results
 _FAILING = "a process cannot start, because its lifespan fails; the log has the error"
 _LOST = "a process is being replaced, because its lifespan has ended; the log has the error"
 
@@ -62,7 +65,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--queue", action="append", dest="queues", metavar="NAME",
                         help="run only the jobs of this queue (may be repeated)")
     parser.add_argument("--no-server", action="store_true",
-                        help="wait for `varve job serve` instead of starting a server")
+                        help="never create a store, or run a server that starts jobs")
     parser.add_argument("--status-file", metavar="PATH",
                         help="keep `ok`, or the reason why jobs do not run, in this file")
     parser.add_argument("--quiet", action="store_true", help="log only failures")
@@ -102,10 +105,17 @@ class Worker:
         self._server: TemporaryServer | None = None
         # Its server may run the jobs of other workers too, and must outlast them.
         self._drain_ms = max([3_600_000, *(task._timeout_ms for task in app._tasks.values())])
-        if app._starts_server and not options.no_server:
+        app._starts_server &= not options.no_server
+        if app._starts_server:
             self._server = TemporaryServer(app._path, "worker", [
+                # A program of 0.9 has the first two only on request.
                 "--fair-queues", "--isolate-crashes", f"--drain={self._drain_ms}ms",
                 *app._server_options])
+        self._stand_in = stand_in_for(app._address)
+        if self._stand_in is not None:
+            crew.starts_stand_in = self._stand_in.is_possible
+        self._owes_since = math.inf  # while a stopping worker has results that no server takes
+        self._has_offered_to_give_up = False
         self._relay: Relay | None = None
         if not isinstance(app._address, Address):
             self._relay = Relay(app._address, self._slots + self._spares, self._stop_jobs)
@@ -193,6 +203,15 @@ class Worker:
     def _tend_server(self) -> None:
         if self._server is not None:
             self._server.keep_running()
+        elif self._stand_in is None:
+            pass
+        elif self._control.is_connected() and not self._owes_results():
+            self._stand_in.note_answer()
+        else:
+            self._stand_in.keep_running()
+
+    def _owes_results(self) -> bool:
+        return self._control.owes_timeouts() or any(slot.awaits_server[0] for slot in self._running)
 
     def _prepare(self) -> None:
         address = self._app._address
@@ -211,6 +230,8 @@ class Worker:
     def _handle_signal(self, number: int, _: object) -> None:
         if self._crew.was_signalled and number == signal.SIGINT:
             os._exit(128 + number)
+        if self._has_offered_to_give_up:  # an earlier SIGTERM may only be a copy of the first
+            self._crew.give_up()
         self._crew.was_signalled = True
         self._crew.got_ctrl_c |= number == signal.SIGINT
         self._stop()
@@ -299,6 +320,19 @@ class Worker:
         elif self._crew.retirement == Retirement.MAX_JOBS:
             log.info("process %d has reached --max-jobs, and is replaced", os.getpid())
 
+    def _seek_server(self) -> None:
+        """For a worker that is stopping, which needs one only for what it has to deliver."""
+        now, owes = time.monotonic(), self._owes_results()
+        if owes or any(slot.announces_until > now for slot in self._running):
+            with contextlib.suppress(QueueError):  # the server has explained that on stderr
+                self._tend_server()
+        self._owes_since = min(self._owes_since, now) if owes else math.inf
+        if (now >= self._owes_since + _RESULT_PATIENCE_SECONDS and self._crew.was_signalled
+                and not self._has_offered_to_give_up):
+            self._has_offered_to_give_up = True
+            log.warning("waiting for a server of %s to take the results of finished jobs; another "
+                        "signal drops them, and those jobs may then run again", self._app._path)
+
     def _finish_jobs(self) -> None:
         self._stop()
         if not self._is_being_replaced():
@@ -306,10 +340,9 @@ class Worker:
         known = self._lifespan_problems() if self._is_being_replaced() else []
         if not self._is_being_replaced():  # after this, systemd would wait for the exit
             self._health.notify("STOPPING=1")
-        while self._enforce_timeouts() | self._start_announcers():
-            if any(slot.awaits_server[0] for slot in self._running):
-                with contextlib.suppress(QueueError):  # the slot says what it could not deliver
-                    self._tend_server()
+        while self._enforce_timeouts() | self._start_announcers() or (
+                self._control.owes_timeouts() and not self._crew.gives_up()):
+            self._seek_server()
             self._health.check([], stopping=True, known=known)
             time.sleep(RECONNECT_SECONDS)
         self._health.check([], stopping=True, known=known)
@@ -341,6 +374,8 @@ class Worker:
             if self._server is not None:
                 hangs = any(self._crew.deadlines) or self._life.has_hung_work()
                 self._server.stop(0 if hangs else self._drain_ms / 1000)
+            if self._stand_in is not None:
+                self._stand_in.stop()
         if self._is_being_replaced():
             self._replace_self()
         if self._life.has_hung_work():

@@ -27,7 +27,7 @@ from .._commit import DeferredJob
 from .._contexts import check_factory
 from .._handle import failure_of
 from .._info import real_attempt
-from .._run import current_job
+from .._job import current_job
 from .._terms import LockPattern
 from .._testing import running_loop
 from .._values import Duration, Message, signature_of

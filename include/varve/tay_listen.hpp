@@ -22,10 +22,8 @@ struct ListenOptions {
   // schedule and full disk, on the listener's thread and without a lock held. No peer is served
   // until it returns. It must not close the store. Exceptions are ignored.
   std::function<void(std::string_view)> log;
-  // Each worker takes jobs from the queues in turn, instead of the oldest job of any queue.
+  // These two have no effect: queues always take turns, and crashes are always isolated.
   bool fair_queues = false;
-  // The jobs of a worker that disconnects use no attempt, but each then runs alone on a worker. If
-  // that worker disconnects too, the job uses an attempt.
   bool isolate_crashes = false;
   // Cancels a schedule that an SDK has replaced with another, instead of only reporting it.
   bool cancel_replaced_schedules = false;

@@ -196,8 +196,6 @@ struct JobService {
   std::function<bool()> stop;                        // polled
   std::function<void(const JobServerStatus&)> tick;  // several times a second, once it listens
   std::chrono::milliseconds drain{30'000};  // how long running jobs are awaited after `stop`
-  bool fair_queues = false;
-  bool isolate_crashes = false;
   bool cancel_replaced_schedules = false;
 };
 

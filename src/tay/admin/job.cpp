@@ -8,6 +8,7 @@
 
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
+#include "io/join.hpp"
 #include "model/consequences.hpp"
 #include "tay/admin/job_lock_wait.hpp"
 #include "tay/admin/write_steps.hpp"
@@ -68,6 +69,7 @@ Result<WriteReport> change_by_requests(
   const std::string done = cancels ? "cancelled" : releases ? "released" : "retried";
   std::uint64_t count = 0;
   std::uint64_t continuing = 0;
+  std::uint64_t still_running = 0;
   std::string after;
   do {
     auto reply = ask(change.stops ? "stop_jobs"
@@ -84,6 +86,7 @@ Result<WriteReport> change_by_requests(
     MapFields in(*reply);
     count += in.integer(done);
     continuing += change.stops ? in.integer("continuing") : 0;
+    still_running += in.has(k_still_running) ? in.integer(k_still_running) : 0;
     after = is_given(in, "next") ? in.text("next") : "";
   } while (!after.empty());
   report.dry_run = change.only_count;
@@ -91,6 +94,12 @@ Result<WriteReport> change_by_requests(
   if (continuing != 0) {
     report.detail.set("warning", "the function of " + model::count_of(continuing, "job") +
                                      " continues; " + k_stop_advice);
+  }
+  if (still_running != 0) {
+    report.detail.set(k_still_running, still_running)
+        .set("warning", "skipped " + model::count_of(still_running, "job") +
+                            " whose function is still running after its timeout, and may yet do "
+                            "its work");
   }
   return report;
 }
@@ -101,6 +110,8 @@ Result<WriteReport> change_by_own_requests(JobEngine& engine, const model::JobCh
   }
   if (change.action == JobAction::policy || change.filter.held) {
     VARVE_TRY(engine.load_policies());
+  } else if (change.action == JobAction::retry_matching) {
+    engine.load_leases();
   }
   Scheduler scheduler(engine);
   JobProtocol protocol(engine, scheduler, {}, false, {});
@@ -152,9 +163,12 @@ JobDefinition definition_for(const model::JobChange& change) {
   return out;
 }
 
-JobTerms terms_for(const model::JobChange& change, const WriteRequest& request) {
+// A Store v1 cannot say that a job's timeout replaces that of its task.
+JobTerms terms_for(io::FileSystem& files, const std::string& path, const model::JobChange& change) {
+  const auto current = files.identity_of(io::join(path, k_current_name));
+  const bool is_v1 = !current && current.error().system_errno == ENOENT;
   return {change.lock.value_or(""), change.expires_at_ms.value_or(k_nil),
-          change.expires_after_ms.value_or(k_nil), request.options.contains("own-timeout")};
+          change.expires_after_ms.value_or(k_nil), change.timeout_ms && !is_v1};
 }
 
 Result<WriteReport> change_through_owner(io::FileSystem& files, const std::string& path,
@@ -235,9 +249,13 @@ Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& pa
     VARVE_ASSIGN(job, engine.insert(prepared));
   } else {
     VARVE_ASSIGN(job.job, engine.require(id));
+    if (change.action == JobAction::retry) {
+      engine.load_leases();
+    }
     job.existed = change.stops && engine.job(job.job).state == JobState::cancelled;
     if (!job.existed) {
-      VARVE_TRY(change.action == JobAction::retry ? engine.retry(job.job) : engine.cancel(job.job));
+      VARVE_TRY(change.action == JobAction::retry ? engine.retry_on_request(job.job)
+                                                  : engine.cancel(job.job));
     }
   }
   LogWriter& writer = engine.writer();
@@ -274,7 +292,7 @@ Result<WriteReport> apply_job_change(io::FileSystem& files, const std::string& p
                   "a lock must be 1 to 255 bytes of UTF-8 without U+0000");
     }
   }
-  const JobTerms terms = terms_for(change, request);
+  JobTerms terms = terms_for(files, path, change);
   LockWait wait(files, path, k_serving_signal, k_owner_reply_timeout);
   for (;;) {
     auto direct = change_as_owner(files, path, change, terms, id, options);
@@ -286,6 +304,11 @@ Result<WriteReport> apply_job_change(io::FileSystem& files, const std::string& p
       return direct;
     }
     auto asked = change_through_owner(files, path, change, terms, id);
+    // Such a user cannot see the store's version either.
+    if (!asked && asked.error().reason == reasons::k_not_offered &&
+        std::exchange(terms.has_own_timeout, false)) {
+      asked = change_through_owner(files, path, change, terms, id);
+    }
     if (asked || asked.error().reason != reasons::k_no_listener) {
       return asked;
     }

@@ -244,8 +244,6 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
   socket.schedule_timeout_ms = service.schedule_timeout_ms;
   socket.starts_jobs = service.rank != ServerRank::for_producer;
   socket.logs_unserved_jobs = service.rank == ServerRank::permanent;  // else its worker does
-  socket.fair_queues = service.fair_queues;
-  socket.isolate_crashes = service.isolate_crashes;
   socket.cancel_replaced_schedules = service.cancel_replaced_schedules;
   VARVE_ASSIGN(const std::string socket_path, jobs.listen(socket));
   service.listening(socket_path);

@@ -361,7 +361,7 @@ Result<JobInfo> JobStore::cancel(const JobId& id) {
 }
 
 Result<JobInfo> JobStore::retry(const JobId& id) {
-  return impl_->change_job(id, &JobEngine::retry);
+  return impl_->change_job(id, &JobEngine::retry_on_request);
 }
 
 Result<std::uint64_t> JobStore::make_due_available() {

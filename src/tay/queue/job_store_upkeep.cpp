@@ -255,7 +255,7 @@ Result<std::string> JobStore::listen(const ListenOptions& options) {
     }
     io::Directory& root = store.engine.writer().owner().root();
     VARVE_ASSIGN(std::string token, store_token(root));
-    store.engine.index_by_worker(options.fair_queues);
+    store.engine.index_by_worker();
     auto listener = std::make_unique<JobListener>(
         std::make_unique<JobProtocol>(store.engine, store.scheduler, std::move(token),
                                       store.crash_counts_as_attempt, options),

@@ -13,9 +13,8 @@ bool runs_before(const Job& a, const Job& b) {
 }
 
 std::uint64_t ReadyIndex::group_of(const Job& job) const {
-  const bool both = kind_ == Kind::by_worker_and_queue;
-  return group(both || kind_ == Kind::by_worker ? job.worker : 0,
-               both || kind_ == Kind::by_queue ? job.queue : 0);
+  return group(kind_ == Kind::by_worker_and_queue ? job.worker : 0,
+               kind_ == Kind::waiting ? 0 : job.queue);
 }
 
 // Moves the gap up or down to where the job belongs, and puts the job there.

@@ -21,11 +21,9 @@ class ReadyIndex {
   enum class Kind : std::uint8_t {
     waiting,  // scheduled and retryable jobs, in group 0; the others hold available jobs
     by_queue,
-    by_worker,
     by_worker_and_queue,
   };
   explicit ReadyIndex(Kind kind) : kind_(kind) {}
-  Kind kind() const { return kind_; }
 
   // From the numbers of the keys in the table, with 0 for a key that the kind does not use.
   static std::uint64_t group(std::uint32_t worker, std::uint32_t queue) {

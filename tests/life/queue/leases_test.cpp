@@ -114,7 +114,7 @@ class LeasedQueueLife final : public ProductLife {
   };
   struct Server {
     explicit Server(tay::JobEngine opened) : engine(std::move(opened)) {
-      engine.index_by_worker(false);
+      engine.index_by_worker();
       client.greeted = client.is_varve = true;
     }
     tay::JobEngine engine;

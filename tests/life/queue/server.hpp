@@ -37,7 +37,7 @@ class QueueServer {
         scheduler_(engine),
         protocol_(engine, scheduler_, "s", false, {}) {
     engine.on_full_disk({});
-    engine.index_by_worker(false);
+    engine.index_by_worker();
     client_.greeted = client_.is_varve = true;
     connect_worker();
   }

@@ -61,11 +61,11 @@ TEST_F(TermsTest, JobsThatWaitForALockAreInNoIndex) {
       add({"k"}, definition);
     }
     if (engine().job(holder).state == JobState::available) {
-      EXPECT_EQ(engine().first_ready_of_each(true).size(), 6U);
+      EXPECT_EQ(engine().first_ready_of_each().size(), 6U);
       ASSERT_TRUE(engine().start(holder));
     }
     const auto other = add({"other" + std::to_string(waiting)});
-    EXPECT_EQ(engine().first_ready_of_each(true), std::vector{other});
+    EXPECT_EQ(engine().first_ready_of_each(), std::vector{other});
     EXPECT_EQ(engine().first_ready_for(any), other);
     ASSERT_TRUE(engine().start(other));
   }

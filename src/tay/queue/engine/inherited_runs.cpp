@@ -49,6 +49,7 @@ RunOwner noted_owner(std::uint64_t lease, std::uint64_t number, std::uint64_t fl
 }  // namespace
 
 void JobEngine::load_leases() {
+  std::ignore = errors_.load(&jobs_);  // reported when an error is to be stored
   longest_lease_ms_ = errors_.find_note<LongestLeaseNote>({}).value_or(LongestLeaseNote()).lease_ms;
   timed_leases_end_ms_ = longest_lease_ms_ == 0 ? 0 : elapsed_ms() + longest_lease_ms_;
   expects_local_leases_ = lease_probe_(1, k_local_leases_end);

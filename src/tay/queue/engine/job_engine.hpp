@@ -42,6 +42,8 @@ inline constexpr InsertionLimits k_served_limits{.payload_bytes = 2U << 20,
                                                  .nodes = k_served_argument_nodes + 100,
                                                  .args_json_bytes = 512U << 10};
 
+inline constexpr const char* k_still_running = "still_running";  // the reason of a refusal
+
 inline std::unexpected<Error> bad_call(std::string reason, std::string message) {
   return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
 }
@@ -111,12 +113,12 @@ class JobEngine {
   // The first job of the queue that may start now; what became due is made available before.
   Result<std::optional<Index>> next_ready(std::string_view queue_key);
   // Builds the index for first_ready_for().
-  void index_by_worker(bool queues_take_turns);
-  // The next job for a worker, from the queues of the highest priority that may start one. If
-  // queues take turns, it is from the next of them after `last_queue`.
+  void index_by_worker() { by_worker(); }
+  // The next job for a worker, from the queues of the highest priority that may start one. Those
+  // take turns, so it is from the next of them after `last_queue`.
   std::optional<Index> first_ready_for(const JobDemand& demand);
-  // The first available job of each task; with `and_queue`, of each of its queues at least.
-  std::vector<Index> first_ready_of_each(bool and_queue);
+  // The first available job of each task in each queue.
+  std::vector<Index> first_ready_of_each();
   // Whether the worker runs such jobs, and its lock, its gate and its queue's policy let it start.
   bool may_run(const JobDemand& demand, const Job& job);
   bool has_long_list(const Job& job) const {
@@ -182,6 +184,10 @@ class JobEngine {
   }
   Result<void> cancel(Index job);
   Result<void> retry(Index job);
+  // The same for a program or an operator. Both refuse with `still_running` until the function of
+  // the last run is known to have ended, because whoever found its work undone may yet be wrong.
+  Result<void> retry_on_request(Index job);
+  Result<void> check_function_has_ended(Index job) const;
   // Discards a retryable job. The format allows that only after the last attempt, so the remaining
   // ones are logged as failed. If they are too many, or one is refused, the job is cancelled.
   Result<void> give_up(Index job);
@@ -193,6 +199,8 @@ class JobEngine {
 
   // What the next engine needs to know about leases; see inherited_runs.cpp.
 
+  // Reads the notes, which load_policies() also does. Only once.
+  void load_leases();
   // Replaces the kernel as the witness of local leases. Only before load_policies().
   void set_lease_probe(LeaseProbe probe) { lease_probe_ = std::move(probe); }
   bool is_lease_held(std::uint64_t local_lease) const {
@@ -301,7 +309,7 @@ class JobEngine {
   // With `long_lists`, only the jobs for which has_long_list() gives that answer.
   ReadyIndex make_index(ReadyIndex::Kind kind, std::optional<bool> long_lists = {}) const;
   const ReadyIndex& by_queue();
-  const ReadyIndex& by_worker(bool and_queue);
+  const ReadyIndex& by_worker();
   const QueueGate* gate_of(const Job& job) const;
   std::uint64_t start_wait_ms(const Job& job);
   void apply_policies(const QueuePolicies& policies);
@@ -343,7 +351,6 @@ class JobEngine {
   Result<void> make_insertion(NewJob& out) const;
   Result<void> check_history(std::size_t payload_bytes) const;
   Result<void> check_retained(const Job& added) const;
-  void load_leases();
   // Whether the owner of an inherited run or function may still claim it.
   bool may_return(const RunOwner& owner);
   void end_inherited_functions(const std::function<bool(const RunOwner&)>& has_ended);
@@ -373,7 +380,6 @@ class JobEngine {
   std::optional<ReadyIndex> by_queue_;
   std::optional<ReadyIndex> by_worker_;       // without the jobs of `long_lists_`
   std::optional<ReadyIndex> long_by_worker_;  // those; set with `by_worker_`
-  bool queues_take_turns_ = false;
   // The retryable jobs that are not due at their `eligible_at`, and therefore not in `waiting_`.
   std::set<std::pair<std::uint64_t, Index>> deferred_;
   std::map<Index, std::uint64_t> deferred_until_;

@@ -121,19 +121,12 @@ const ReadyIndex& JobEngine::by_queue() {
   return *by_queue_;
 }
 
-// Queues get groups of their own only once they must be distinguished.
-const ReadyIndex& JobEngine::by_worker(bool and_queue) {
-  const auto kind = and_queue ? ReadyIndex::Kind::by_worker_and_queue : ReadyIndex::Kind::by_worker;
-  if (!by_worker_ || (and_queue && by_worker_->kind() != kind)) {
-    by_worker_ = make_index(kind, false);
-    long_by_worker_ = make_index(kind, true);
+const ReadyIndex& JobEngine::by_worker() {
+  if (!by_worker_) {
+    by_worker_ = make_index(ReadyIndex::Kind::by_worker_and_queue, false);
+    long_by_worker_ = make_index(ReadyIndex::Kind::by_worker_and_queue, true);
   }
   return *by_worker_;
-}
-
-void JobEngine::index_by_worker(bool queues_take_turns) {
-  queues_take_turns_ = queues_take_turns;
-  by_worker(queues_take_turns || !gates_.empty());
 }
 
 std::uint64_t JobEngine::oldest_ready_ms() {
@@ -145,7 +138,7 @@ std::uint64_t JobEngine::oldest_ready_ms() {
     }
   };
   if (by_worker_) {
-    std::ranges::for_each(first_ready_of_each(!gates_.empty()), consider);
+    std::ranges::for_each(first_ready_of_each(), consider);
   } else {
     by_queue().for_each_first(0, k_u64_max, consider);
   }
@@ -175,10 +168,10 @@ std::optional<std::uint64_t> JobEngine::idle_ms(std::string_view queue_key) {
   return wait == k_nil ? idle_ms() : sooner(wait, idle_ms());
 }
 
-std::vector<JobEngine::Index> JobEngine::first_ready_of_each(bool and_queue) {
+std::vector<JobEngine::Index> JobEngine::first_ready_of_each() {
   std::vector<Index> out;
   const auto take = [&out](Index index) { out.push_back(index); };
-  by_worker(and_queue).for_each_first(0, k_u64_max, take);
+  by_worker().for_each_first(0, k_u64_max, take);
   long_by_worker_->for_each_first(0, k_u64_max, take);
   return out;
 }
@@ -192,13 +185,13 @@ bool JobEngine::may_run(const JobDemand& demand, const Job& one) {
 
 std::optional<JobEngine::Index> JobEngine::first_ready_for(const JobDemand& demand) {
   const bool queues_differ = !gates_.empty() || !demand.queues.empty();
-  const ReadyIndex& ready = by_worker(queues_differ);
+  const ReadyIndex& ready = by_worker();
   const std::uint32_t next_queue = demand.last_queue + 1;
   const auto rank = [&](const Job& one) {
     const QueueGate* const gate = gate_of(one);
     // The difference wraps around, which puts the queues before `next_queue` last.
     return std::pair(-std::int64_t{gate != nullptr ? gate->policy().priority : 0},
-                     queues_take_turns_ ? one.queue - next_queue : 0);
+                     one.queue - next_queue);
   };
   const auto precedes = [&](const Job& a, const Job& b) {
     return rank(a) != rank(b) ? rank(a) < rank(b) : runs_before(a, b);
@@ -222,7 +215,7 @@ std::optional<JobEngine::Index> JobEngine::first_ready_for(const JobDemand& dema
     const std::uint64_t low = ReadyIndex::group(*worker, 0);
     const std::uint64_t high =
         ReadyIndex::group(*worker, std::numeric_limits<std::uint32_t>::max());
-    if (queues_take_turns_ && !queues_differ) {  // then only these two can be next
+    if (!queues_differ) {  // then only these two can be next
       consider(ready.first(ReadyIndex::group(*worker, next_queue), high));
       consider(ready.first(low, high));
     } else {

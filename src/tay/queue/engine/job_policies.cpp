@@ -86,6 +86,23 @@ Result<void> JobEngine::retry_in(Index index, std::uint64_t wait_ms) {
   return {};
 }
 
+Result<void> JobEngine::check_function_has_ended(Index index) const {
+  const Job& one = job(index);
+  if ((one.state != JobState::retryable && one.state != JobState::discarded) ||
+      runs_.is_free(one.id)) {
+    return {};
+  }
+  VARVE_TRY(definition(index));  // damage to it also keeps a job in use
+  return bad_call(k_still_running,
+                  "the job's function is still running after its timeout, and may yet do its work; "
+                  "wait until it has ended, or restart its worker, and check again before a retry");
+}
+
+Result<void> JobEngine::retry_on_request(Index index) {
+  VARVE_TRY(check_function_has_ended(index));
+  return retry(index);
+}
+
 // A new gate learns of recent runs from the jobs, so that a restart does not renew a rate.
 void JobEngine::apply_policies(const QueuePolicies& policies) {
   for (const auto& [queue, policy] : policies) {
@@ -114,7 +131,6 @@ void JobEngine::apply_policies(const QueuePolicies& policies) {
 }
 
 Result<void> JobEngine::load_policies() {
-  std::ignore = errors_.load(&jobs_);  // reported when an error is to be stored
   load_leases();
   VARVE_ASSIGN(const QueuePolicies stored, read_policies(writer_.owner().root()));
   VARVE_ASSIGN(holds_, read_holds(writer_.owner().root()));

@@ -202,12 +202,13 @@ Result<Json> JobProtocol::change_jobs(Request& request) {
                select_page(engine_.jobs(), request.in, k_max_changed_jobs, engine_.holds()));
   std::uint64_t changed = 0;
   std::uint64_t continuing = 0;
+  std::uint64_t still_running = 0;
   const auto change_one = [&](JobEngine::Index index) -> Result<void> {
     if (only_count) {
-      return {};
+      return cancels ? Result<void>() : engine_.check_function_has_ended(index);
     }
     if (!stops) {
-      return cancels ? engine_.cancel(index) : engine_.retry(index);
+      return cancels ? engine_.cancel(index) : engine_.retry_on_request(index);
     }
     VARVE_ASSIGN(const Stop outcome, stop_job(index));
     continuing += outcome == Stop::continues ? 1 : 0;
@@ -222,6 +223,8 @@ Result<Json> JobProtocol::change_jobs(Request& request) {
     // A job that cannot be changed, or has just expired, is passed over.
     if (auto done = change_one(index)) {
       ++changed;
+    } else if (done.error().reason == k_still_running) {
+      ++still_running;
     } else if (done.error().code != ErrorCode::invalid_argument) {
       done.error().message +=
           "; the selected jobs before " + base::to_hex(engine_.job(index).id) + " were " + change;
@@ -231,6 +234,8 @@ Result<Json> JobProtocol::change_jobs(Request& request) {
   Json reply = page_reply(engine_.jobs(), page, page.jobs.size()).set(change, changed);
   if (stops) {
     reply.set("continuing", continuing);
+  } else if (!cancels) {
+    reply.set(k_still_running, still_running);
   }
   return reply;
 }

@@ -143,7 +143,7 @@ struct JobPeer {
 class JobProtocol {
  public:
   // `store_token` identifies the store to clients that ask for it. With `crash_counts_as_attempt`,
-  // a lost worker uses an attempt of each of its jobs.
+  // a lost worker uses an attempt of each of its jobs, and no job is isolated.
   JobProtocol(JobEngine& engine, Scheduler& scheduler, std::string store_token,
               bool crash_counts_as_attempt, ListenOptions options);
 
@@ -307,7 +307,7 @@ class JobProtocol {
   bool crash_counts_as_attempt_;
   ListenOptions options_;
   bool draining_ = false;
-  std::set<JobId> suspects_;  // their workers disconnected; see ListenOptions::isolate_crashes
+  std::set<JobId> suspects_;  // an SDK's worker disconnected, so each of them runs alone
   Quarantine quarantine_;     // the same for the workers that name their `process`
   Declarations declarations_;
   ListenerStatistics statistics_;
@@ -318,9 +318,8 @@ class JobProtocol {
   std::list<Ending> unrecorded_;              // for lack of disk space, or an error of the disk
   std::set<std::string> unclaimed_;           // tasks that have available jobs and no worker
   std::map<TaskAndQueue, Unserved> unserved_;
-  bool unserved_in_all_queues_ = false;  // each task of `unserved_`, and not only in the named one
-  std::set<std::string> frozen_;         // the processes that were reported
-  Json::Array workers_;                  // the first few, as of the last find_waits()
+  std::set<std::string> frozen_;  // the processes that were reported
+  Json::Array workers_;           // the first few, as of the last find_waits()
   std::uint64_t worker_count_ = 0;
   std::map<JobId, Progress> progress_;  // at most one for each run of a peer
   std::uint64_t find_waits_at_ms_ = 0;

@@ -259,7 +259,7 @@ bool JobProtocol::offer_tasks(JobPeer& peer) {
   }
   const auto& queues = peer.demand.queues;
   Json::Array tasks;
-  for (const JobEngine::Index index : engine_.first_ready_of_each(!queues.empty())) {
+  for (const JobEngine::Index index : engine_.first_ready_of_each()) {
     const std::string_view task = engine_.jobs().text(engine_.job(index).worker);
     if (tasks.size() < k_max_named_tasks && !peer.offered.contains(task) &&
         (queues.empty() || queues.contains(engine_.jobs().text(engine_.job(index).queue)))) {
@@ -420,7 +420,8 @@ Result<Json> JobProtocol::cancel_or_retry(Request& request) {
   return engine_.with_space([&]() -> Result<Json> {
     VARVE_ASSIGN(const JobEngine::Index index, job_of(request));
     VARVE_TRY(engine_.load(index));
-    VARVE_TRY(request.message.type == "retry" ? engine_.retry(index) : engine_.cancel(index));
+    VARVE_TRY(request.message.type == "retry" ? engine_.retry_on_request(index)
+                                              : engine_.cancel(index));
     return job_reply(request, index);
   });
 }

@@ -305,18 +305,19 @@ JobProtocol::Ending JobProtocol::ending_at_disconnect(const JobPeer& peer, const
       peer.is_varve ? run.must_run_alone() || company == none : peer.alone == run.job;
   note_failure(run.job, was_alone ? "the worker disconnected while it ran this job alone"
                                   : "the worker disconnected during the run");
-  if (options_.isolate_crashes && peer.is_varve) {
+  Ending failure{run, Outcome::worker_failure, Failure::died};
+  if (crash_counts_as_attempt_) {
+    return failure;
+  }
+  if (peer.is_varve) {
     // Stored, since a temporary server ends with its worker. A failure costs one more run.
     const std::uint64_t level = company == suspects ? run.lost_workers + 1 : k_alone_level;
     std::ignore =
         engine_.errors().put_note(run.job, LostWorkersNote{std::min(level, k_alone_level)});
-  } else if (options_.isolate_crashes) {
+  } else {
     suspects_.insert(run.job);
   }
-  if (options_.isolate_crashes ? was_alone : crash_counts_as_attempt_) {
-    return {run, Outcome::worker_failure, Failure::died};
-  }
-  return interruption;
+  return was_alone ? failure : interruption;
 }
 
 void JobProtocol::disconnect(JobPeer& peer, bool lost) {

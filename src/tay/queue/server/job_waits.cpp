@@ -34,7 +34,7 @@ bool JobProtocol::is_frozen(const JobPeer& peer) {
 void JobProtocol::find_unclaimed(std::span<JobPeer* const> peers) {
   unclaimed_.clear();
   const bool offered = std::ranges::any_of(peers, &JobPeer::wants_offers);
-  for (const JobEngine::Index index : engine_.first_ready_of_each(false)) {
+  for (const JobEngine::Index index : engine_.first_ready_of_each()) {
     const std::string_view task = engine_.jobs().text(engine_.job(index).worker);
     const auto runs = [task](const JobPeer* peer) {
       return peer->demand.all_tasks || peer->demand.tasks.contains(task);
@@ -49,16 +49,11 @@ void JobProtocol::find_unclaimed(std::span<JobPeer* const> peers) {
 
 void JobProtocol::find_unserved(std::span<JobPeer* const> peers) {
   const std::uint64_t now = engine_.elapsed_ms();
-  // Otherwise one job of each task stands for all its queues, and the index stays the cheaper one.
-  const bool queues_differ =
-      !engine_.policies().empty() ||
-      std::ranges::any_of(peers, [](const JobPeer* peer) { return !peer->demand.queues.empty(); });
-  unserved_in_all_queues_ = !queues_differ;
   JobDemand any_job;
   any_job.all_tasks = true;
   const auto before = std::exchange(unserved_, {});
   std::set<std::string_view> reported_tasks;
-  for (const JobEngine::Index index : engine_.first_ready_of_each(queues_differ)) {
+  for (const JobEngine::Index index : engine_.first_ready_of_each()) {
     const Job& job = engine_.job(index);
     const std::string_view task = engine_.jobs().text(job.worker);
     const std::string_view queue = engine_.jobs().text(job.queue);
@@ -145,15 +140,12 @@ Json JobProtocol::count_unserved() const {
   // A task and a queue, as in a Job.
   using Key = std::pair<std::uint32_t, std::uint32_t>;
   const JobTable& table = engine_.jobs();
-  const auto wait_key = [this](std::uint32_t task, std::uint32_t queue) {
-    return Key(task, unserved_in_all_queues_ ? 0 : queue);
-  };
   std::map<Key, Unserved> waits;
   for (const auto& [names, wait] : unserved_) {
     const auto task = table.text_index(names.first);
     const auto queue = table.text_index(names.second);
     if (task && queue) {
-      waits[wait_key(*task, *queue)] = wait;
+      waits[Key(*task, *queue)] = wait;
     }
   }
   std::map<Key, Group> groups;
@@ -162,8 +154,8 @@ Json JobProtocol::count_unserved() const {
     if (job.state != JobState::available) {
       continue;
     }
-    const auto wait = waits.find(wait_key(job.worker, job.queue));
     const Key key(job.worker, job.queue);
+    const auto wait = waits.find(key);
     if (wait != waits.end() && (!wait->second.only_long_lists || engine_.has_long_list(job)) &&
         !is_on_hold(engine_.holds(), job) &&
         (groups.size() < k_max_named_tasks || groups.contains(key))) {

@@ -37,7 +37,7 @@ constexpr std::array k_job_usages = {
              "traceback, and its recent attempts."},
     JobUsage{"retry", "ID",
              "makes a retryable or discarded job available now; with filters instead of an ID, all "
-             "that match."},
+             "that match. A job whose function is still running after a timeout is refused."},
     JobUsage{"cancel", "ID",
              "ends a job that has not ended; with filters instead of an ID, all that match. A "
              "running function continues, unless you pass --stop."},
@@ -248,9 +248,6 @@ Result<model::JobChange> job_change(const Session& session) {
                  model::parse_duration_ms("timeout-ms", arguments.value("timeout-ms"),
                                           std::chrono::milliseconds(1)));
   }
-  if (arguments.has("own-timeout") && !out.timeout_ms) {
-    return job_usage_error("--own-timeout needs --timeout-ms");
-  }
   if (arguments.has("lock")) {
     out.lock = arguments.value("lock");
   }
@@ -306,10 +303,7 @@ Result<int> perform_job_action(Session& session, const std::string& path) {
     return serve_jobs(session, target, *queue);
   }
   VARVE_ASSIGN(const model::JobChange change, job_change(session));
-  WriteRequest request = write_request(session, target);
-  if (session.has("own-timeout")) {
-    request.options.emplace("own-timeout", "");
-  }
+  const WriteRequest request = write_request(session, target);
   auto outcome = queue->change_job(session.context().files, target.path, change, request);
   if (!outcome && outcome.error().unit == base::k_json_syntax_unit) {
     outcome.error().message +=
@@ -378,8 +372,7 @@ const Registration k_job({
                  {"job unschedule jobs ID", "end a schedule"}},
     .options =
         {{"create", "",
-          "serve: as for varve.tasks, create a missing store (with a retention of 7d by default), "
-          "and imply --fair-queues and --isolate-crashes"},
+          "serve: as for varve.tasks, create a missing store (with a retention of 7d by default)"},
          {"socket", "PATH", "serve: the socket (default: where tay-client looks for it)"},
          {"socket-mode", "MODE", "serve: 600 (the default), or 660 to admit the group", 0, false,
           "600 660"},
@@ -387,14 +380,14 @@ const Registration k_job({
           "serve: also serve Tay's HTTP protocol, on a Unix socket with the same mode, or on a "
           "loopback address, which admits every local user"},
          {"crash-counts-as-attempt", "",
-          "serve: a run whose worker or server dies uses an attempt"},
+          "serve: every run whose worker or server dies uses an attempt, and not only that of the "
+          "job that is found to cause the crashes"},
          {"no-salvage", "", "serve: refuse a store with an incomplete last record"},
          {"drain", "DURATION",
           "serve: how long to wait for running jobs when stopping (default 30s); workers of "
           "varve.tasks deliver later results to the next server"},
-         {"fair-queues", "", "serve: queues take turns, instead of the oldest job running first"},
-         {"isolate-crashes", "",
-          "serve: a job whose worker died runs alone, and uses an attempt if that worker dies too"},
+         {.name = "fair-queues", .help = "serve: no effect"},
+         {.name = "isolate-crashes", .help = "serve: no effect"},
          {"cancel-replaced-schedules", "",
           "serve: cancel a task's old schedule when an SDK declares only a new one"},
          {"schedule-timeout", "DURATION",
@@ -413,8 +406,9 @@ const Registration k_job({
          {"id", "HEX", "add: the id, so that the command can be repeated (default random)"},
          {"max-attempts", "N", "add: attempts before the job is discarded (default 10)"},
          {"timeout-ms", "DURATION",
-          "add: the time limit of one attempt (default 30s, and a bare number is milliseconds)"},
-         {"own-timeout", "", "add: let --timeout-ms replace the timeout of a task of varve.tasks"},
+          "add: the time limit of one attempt, where a bare number is milliseconds (default: the "
+          "timeout of a task of varve.tasks, or else 30s)"},
+         {.name = "own-timeout", .help = "add: no effect"},
          {"at", "TIME", "add: do not start before TIME, such as +1h or 2026-07-04T12:00Z"},
          {"lock", "KEY", "add: run only while no other job with this lock runs"},
          {"expires", "DURATION|TIME",

@@ -142,8 +142,6 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
   service.socket_mode = session.arguments().value("socket-mode") == "660" ? 0660 : 0600;
   service.crash_counts_as_attempt = session.has("crash-counts-as-attempt");
   service.salvage_torn_tail = !session.has("no-salvage");
-  service.fair_queues = session.has("fair-queues") || session.has("create");
-  service.isolate_crashes = session.has("isolate-crashes") || session.has("create");
   service.cancel_replaced_schedules = session.has("cancel-replaced-schedules");
   VARVE_TRY(session.arguments().read("drain", parse_duration, service.drain));
   if (service.drain > std::chrono::days(1)) {

@@ -52,7 +52,7 @@ constexpr std::array k_store_uses = {
              "echo hello | varve append --lines {}"},
     StoreUse{"queue",
              {{{"format", "tay"}, {"format-version", "2"}, {"retention", "7d", true}}},
-             "varve job serve {} --fair-queues --isolate-crashes",
+             "varve job serve {}",
              true},
 };
 

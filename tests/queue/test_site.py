@@ -48,14 +48,19 @@ async def count():
     return await ContentType.objects.filter(app_label="row").acount()
 """
 IMPORTS = f"""
-import asyncio, contextlib, time, unittest
+import asyncio, contextlib, itertools, logging, sys, time, unittest
+from unittest import mock
 from asgiref.sync import async_to_sync, sync_to_async
 from django.contrib.contenttypes.models import ContentType
 from django.db import connection, transaction
 from django.db.transaction import atomic
 from {FRAMEWORK} import default_task_backend, exceptions, signals
 from shop.tasks import count, report, send
+from varve.tasks import QueueError
 app, check = default_task_backend.app, unittest.TestCase()
+
+def away(frames):
+    raise QueueError("the server has just stopped", "no_listener")
 
 def stored():
     return {{job.args["args"][0] for job in app.jobs(task="shop.tasks.send")}}
@@ -192,11 +197,11 @@ check.assertIn("manual", stored())
     def test_the_jobs_of_a_commit_share_their_requests(self):
         self.serve("--create")
         self.shell("""
-sizes, exchange = [], app._exchange
-app._exchange = lambda frames: sizes.append(len(frames)) or exchange(frames)
+sizes, exchange = [], app._client().exchange
+app._backlog()._exchange = lambda frames: sizes.append(len(frames)) or exchange(frames)
 with atomic():
     results = [send.enqueue(number) for number in range(200)]
-check.assertEqual(sizes, [200])
+check.assertEqual(sizes, [1, 200])  # the first asks whether there is a server
 check.assertTrue(all(result.enqueued_at for result in results))
 with atomic():  # whose replies are more than the server buffers
     results = [send.enqueue("x" * 100_000) for _ in range(40)]
@@ -215,37 +220,60 @@ with rolled_back():
 check.assertIn({warnings}, stored())
 """).count("enqueued inside a transaction"), warnings)
 
-    def test_jobs_that_cannot_be_stored_are_logged_and_stop_no_callback(self):
-        commands = self.shell("""
-app._timeout, called, exchanges = 0.1, [], []
-exchange = app._exchange
-app._exchange = lambda frames: exchanges.append(1) or exchange(frames)
-with check.assertLogs("varve.tasks", "ERROR") as logged, atomic():
+    def test_a_transaction_can_still_roll_back_when_it_finds_no_server(self):
+        self.shell("""
+app._timeout, called = 0.1, []
+with check.assertRaises(QueueError), atomic():
+    transaction.on_commit(lambda: called.append(1))
+    send.enqueue("Ada")
+check.assertEqual(called, [])
+""")
+
+    def test_a_job_whose_commit_finds_no_server_is_stored_and_announced_later(self):
+        self.serve("--create")
+        self.shell("""
+with check.assertLogs("varve.tasks", "WARNING"), atomic():
+    result = send.enqueue("Ada")
+    app._backlog()._exchange = away
+result.refresh()
+check.assertEqual((result.status, result.enqueued_at), ("READY", None))
+app._backlog()._exchange = app._client().exchange
+while not result.enqueued_at:
+    time.sleep(0.02)
+check.assertEqual(stored(), {"Ada"})
+""")
+
+    def test_jobs_that_cannot_be_stored_are_logged_at_the_exit_and_stop_no_callback(self):
+        self.serve("--create")
+        logged = self.shell("""
+logging.basicConfig(stream=sys.stdout, level="ERROR")
+called = []
+with check.assertNoLogs("varve.tasks", "ERROR"), atomic():
     send.enqueue("Ada"), send.enqueue("Bob's" * 30_000)
     transaction.on_commit(lambda: called.append(1))
-check.assertEqual((called, exchanges), ([1], [1]))
-for line in logged.output:
-    print(line.partition("run: ")[2])
+    app._backlog()._exchange = away
+check.assertEqual(called, [1])
 """)
-        self.serve("--create")
+        commands = "\n".join(line.partition("run: ")[2] for line in logged.splitlines())
         path = os.pathsep.join([os.path.dirname(VARVE), os.environ["PATH"]])
         subprocess.run(["sh", "-e"], input=commands, text=True, check=True,
                        stdout=subprocess.DEVNULL, env=os.environ | {"PATH": path})
         self.shell("""check.assertEqual(stored(), {"Ada", "Bob's" * 30_000})""")
 
     def test_an_exit_while_jobs_are_stored_logs_each_that_has_committed(self):
-        self.shell("""
-import sys
-app._exchange = lambda frames: sys.exit(1)
-with check.assertLogs("varve.tasks", "ERROR") as logged, check.assertRaises(SystemExit), atomic():
+        self.serve("--create")
+        first, second = self.shell("""
+logging.basicConfig(stream=sys.stdout, level="ERROR")
+with check.assertRaises(SystemExit), atomic():
     for name in "undone", "Ada", "undone", "Bob":
         with atomic():
             send.enqueue(name)
             transaction.set_rollback(name == "undone")
-first, second = logged.output
-check.assertRegex(first, "SystemExit.*varve job add.*Ada")
-check.assertRegex(second, "varve job add.*Bob")
-""")
+    app._backlog()._exchange = mock.Mock(side_effect=itertools.chain(
+        [SystemExit(1)], itertools.repeat(QueueError("away", "no_listener"))))
+""").splitlines()
+        self.assertRegex(first, "could not be stored.*varve job add.*Ada")
+        self.assertRegex(second, "varve job add.*Bob")
 
     def test_the_tests_of_a_site_run_their_jobs_and_leave_the_queue_alone(self):
         self.configure('.update(lifespan="shop.tasks.lifespan", start_server=True)')

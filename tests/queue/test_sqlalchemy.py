@@ -2,11 +2,15 @@
 """Jobs that wait for the commit of a SQLAlchemy session. See `web`."""
 import asyncio
 import datetime
+import itertools
 import shlex
+import threading
 import time
 import unittest
+from unittest import mock
 
 from application import Application
+from served import until
 from sqlalchemy import create_engine, event, orm
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
@@ -17,7 +21,7 @@ from varve.tasks import JobFailed, QueueError
 SHOP = """
 import time
 from varve.tasks import App
-app = App("jobs", timeout=TIMEOUT, start_server=False)
+app = App("jobs", timeout=120, start_server=False)
 
 @app.task(retries=2, timeout=5)
 def send(to):
@@ -32,7 +36,7 @@ def nap():
 class Sessions(Application):
     def setUp(self):
         super().setUp()
-        self.shop = self.load("TIMEOUT = 120" + SHOP)
+        self.shop = self.load(SHOP)
         self.engine = create_engine("sqlite://")
         self.addCleanup(self.engine.dispose)
         self.session = self.enterContext(orm.Session(self.engine))
@@ -40,6 +44,19 @@ class Sessions(Application):
 
     def stored(self):
         return {job.args["to"] for job in self.shop.app.jobs()}
+
+    def away(self, error=None):
+        """Within the block, the jobs of commits find no server."""
+        return mock.patch.object(self.shop.app._backlog(), "_exchange",
+                                 side_effect=error or QueueError("away", "no_listener"))
+
+    def commit_and_exit_without_a_server(self):
+        """Returns the commands that are logged."""
+        with self.away(), self.assertLogs("varve.tasks", "ERROR") as logged:
+            self.session.commit()
+            self.assertEqual(logged.output, [])
+            self.shop.app._backlog()._give_up()
+        return [shlex.split(line.partition("run: varve ")[2]) for line in logged.output]
 
     def test_the_example_of_the_guide(self):
         program, shown = (one.text for one in pages.Page("docs/guide/web.md").blocks
@@ -87,8 +104,9 @@ class Sessions(Application):
     def test_the_jobs_of_a_commit_share_their_requests(self):
         self.serve("--create")
         sizes, exchange = [], self.shop.app._exchange
-        self.shop.app._exchange = lambda frames: sizes.append(len(frames)) or exchange(frames)
-        for count, expected in (20, [20]), (600, [500, 100]):
+        self.shop.app._backlog()._exchange = lambda frames: (
+            sizes.append(len(frames)) or exchange(frames))
+        for count, expected in (20, [1, 20]), (600, [1, 500, 100]):  # 1 asks for a server
             sizes.clear()
             for number in range(count):
                 self.send.using(lock="k").enqueue(f"{count}-{number}")
@@ -96,14 +114,57 @@ class Sessions(Application):
             self.assertEqual(sizes, expected)
         self.assertEqual(len(self.shop.app.jobs(limit=None)), 620)
 
-    def test_a_refused_job_does_not_take_the_others_of_its_commit_with_it(self):
-        self.serve("--create", "--backlog-bytes", "20000")
-        _, large, _ = (self.send.enqueue(to) for to in ("Ada", "x" * 50_000, "Bob"))
-        with self.assertLogs("varve.tasks", "ERROR") as logged:
+    def test_a_job_without_space_is_kept_and_delays_only_the_later_ones_of_its_lock(self):
+        server = self.serve("--create", "--backlog-bytes", "20000")
+        self.send.enqueue("Ada")
+        large = self.send.using(lock="k").enqueue("x" * 50_000)
+        self.send.enqueue("Bob")
+        with self.assertLogs("varve.tasks", "WARNING") as logged:
             self.session.commit()
         (line,) = logged.output
-        self.assertIn(f"--id {large.id}", line)
+        self.assertRegex(line, f"keeps trying.*--id {large.id}")
         self.assertEqual(self.stored(), {"Ada", "Bob"})
+        self.assertRaisesRegex(QueueError, "could not be stored yet", large.state)
+        self.send.using(lock="k").enqueue("locked"), self.send.enqueue("free")
+        self.session.commit()
+        self.assertEqual(until(lambda: self.stored() - {"Ada", "Bob"}), {"free"})
+        self.stop(server)
+        self.serve()
+        until(lambda: {"x" * 50_000, "locked"} < self.stored())
+
+    def test_the_first_job_of_a_transaction_asks_for_a_server(self):
+        async def order():
+            async with AsyncSession() as session:
+                await self.shop.send.using(on_commit=session).aenqueue("async")
+
+        self.serve("--create")
+        with self.away():
+            self.assertRaises(QueueError, self.send.enqueue, "refused")
+            self.assertRaises(QueueError, asyncio.run, order())
+        self.send.enqueue("first")
+        with self.away(), self.session.begin_nested():
+            handle = self.send.enqueue("second")
+        self.assertRaisesRegex(QueueError, "wait for it after the commit", handle.result)
+        self.session.commit()
+        self.assertEqual(self.stored(), {"first", "second"})
+
+    def test_later_commits_queue_behind_one_that_found_no_server(self):
+        self.serve("--create")
+        sent = []
+
+        def answer_only_questions(frames):
+            if b'"enqueue"' in frames[0]:
+                sent.append(threading.current_thread())
+                raise QueueError("away", "no_listener")
+
+        with self.away(answer_only_questions):
+            for number in range(5):
+                self.send.using(lock="k").enqueue(number)
+                self.session.commit()
+        self.assertEqual(sent.count(threading.current_thread()), 1)
+        until(lambda: len(self.stored()) == 5)
+        times = {job.args["to"]: job.inserted_at for job in self.shop.app.jobs()}
+        self.assertEqual([times[number] for number in range(5)], sorted(times.values()))
 
     def test_other_listeners_lose_no_job(self):
         self.serve("--create")
@@ -146,17 +207,16 @@ class Sessions(Application):
         self.assertEqual(handle.state(), "available")
 
     def test_a_job_that_cannot_be_stored_is_logged_with_its_command(self):
-        send, called = self.load("TIMEOUT = 0.1" + SHOP).send.using(on_commit=self.session), []
+        self.serve("--create")
+        send, called = self.send, []
         event.listen(self.session, "after_commit", called.append)
         at = datetime.datetime(2999, 1, 1, 0, 0, 0, 7000, datetime.UTC)
         timed = send.using(at=at, queue="mail").enqueue("it's \x1b é")
         delayed = send.using(delay=3600).enqueue("later")
-        with self.assertLogs("varve.tasks", "ERROR") as logged:
-            self.session.commit()
+        commands = self.commit_and_exit_without_a_server()
         self.assertEqual(called, [self.session])
-        self.serve("--create")
-        for line in logged.output + logged.output[:1]:
-            self.varve(*shlex.split(line.partition("run: varve ")[2]))
+        for command in commands + commands[:1]:
+            self.varve(*command)
         self.assertEqual(len(self.shop.app.jobs(state="scheduled")), 2)
         info = self.shop.app.job(timed.id).info()
         self.assertEqual((info.args, info.queue, info.max_attempts, info.eligible_at),
@@ -164,19 +224,17 @@ class Sessions(Application):
         self.assertEqual(self.shop.app.job(delayed.id).info().args, {"to": "later"})
 
     def test_the_logged_command_keeps_the_timeout_and_the_expiry(self):
-        nap = self.load("TIMEOUT = 0.1" + SHOP).nap.using(on_commit=self.session)
+        server = self.serve("--create")
+        app, nap = self.shop.app, self.shop.nap.using(on_commit=self.session)
         jobs = [nap.using(timeout=0.2).enqueue() for _ in range(2)]
         late = nap.using(expires=600).enqueue()
-        with self.assertLogs("varve.tasks", "ERROR") as logged:
-            self.session.commit()
+        direct, *served = self.commit_and_exit_without_a_server()
         latest_expiry = time.time() * 1000 + 600_001
-        direct, *served = (shlex.split(line.partition("run: varve ")[2]) for line in logged.output)
-        self.varve("init", "--as", "queue", direct[2])
+        self.stop(server)
         self.varve(*direct)
         self.serve()
         for command in served:
             self.varve(*command)
-        app = self.load("TIMEOUT = 120" + SHOP).app  # also for the worker
         self.assertLessEqual(app.job(late.id).info().expires_at, latest_expiry)
         self.assertTrue(app.job(late.id).cancel())
         self.worker("--processes", "1")
@@ -184,14 +242,14 @@ class Sessions(Application):
             self.assertRaisesRegex(JobFailed, "timeout", app.job(job.id).result, 120)
         self.job("add", "--worker", "shop.nap", "--own-timeout", code=64)
 
-    def test_an_exit_while_jobs_are_stored_logs_each_of_them(self):
-        def interrupt(_):
-            raise SystemExit(1)
-
-        self.shop.app._exchange = interrupt
+    def test_an_exit_while_jobs_are_stored_loses_none_of_them(self):
+        self.serve("--create")
         jobs = [self.send.enqueue(name) for name in ("Ada", "Bob")]
-        with self.assertLogs("varve.tasks", "ERROR") as logged, self.assertRaises(SystemExit):
+        interruption = itertools.chain([SystemExit(1)], itertools.repeat(QueueError("away")))
+        with (self.away(interruption), self.assertLogs("varve.tasks", "WARNING") as logged,
+              self.assertRaises(SystemExit)):
             self.session.commit()
+        until(lambda: self.stored() == {"Ada", "Bob"})
         for job, line in zip(jobs, logged.output, strict=True):
             self.assertIn(f"--id {job.id}", line)
 

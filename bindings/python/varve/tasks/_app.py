@@ -15,6 +15,7 @@ from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from typing import Any, Generic, ParamSpec, Protocol, TypeVar, overload
 
 from ._address import Address
+from ._backlog import Backlog
 from ._client import JOBS_PER_WRITE, Exchange, QueueError, accepted, frame
 from ._commit import DeferredJob
 from ._contexts import Manager, check_factory
@@ -28,6 +29,7 @@ from ._terms import LockPattern, checked_lock, expiry_ms, expiry_options, timeou
 from ._testing import MemoryQueue, Testing
 from ._values import Duration, Message, check_arguments, milliseconds, signature_of
 
+lazy from ._sqlalchemy import WaitingJobs
 lazy from ._tls import TlsAddress  # a Python without ssl can still use a local queue
 lazy from ._typed import Signature  # which needs pydantic
 
@@ -173,9 +175,14 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
 
     async def aenqueue(self, /, *args: Any, **kwargs: Any) -> JobHandle[Any]:
         """As `enqueue`, without blocking the event loop."""
-        if self._session is not None:  # which does not block, and belongs to the caller's thread
-            return self.enqueue(*args, **kwargs)
-        return await in_thread(lambda: self.enqueue(*args, **kwargs))
+        if self._session is None:
+            return await in_thread(lambda: self.enqueue(*args, **kwargs))
+        # The session belongs to the caller's thread.
+        job = self._app._deferred(self._request(args, kwargs))
+        if not (waiting := WaitingJobs.of(self._session)).has_some_for(job.backlog):
+            await in_thread(job.backlog.require_server)
+        waiting.add([job])
+        return self._app.job(job.id)
 
     @overload
     def enqueue_many(self: Task[P, Coroutine[Any, Any, T]],
@@ -213,9 +220,11 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
         return [self._app.job(job_id) for job_id in ids.values()]
 
     def _defer(self, requests: Sequence[bytes]) -> list[JobHandle[Any]]:
-        from ._sqlalchemy import wait_for_commit
         jobs = [self._app._deferred(request) for request in requests]
-        wait_for_commit(self._session, jobs)
+        waiting = WaitingJobs.of(self._session)
+        if jobs and not waiting.has_some_for(jobs[0].backlog):
+            jobs[0].backlog.require_server()
+        waiting.add(jobs)
         return [self._app.job(job.id) for job in jobs]
 
     def _request(self, args: Sequence[Any], kwargs: Mapping[str, Any], **members: object) -> bytes:
@@ -346,6 +355,7 @@ class App:
         self._has_async_lifespan = self._has_lost_lifespan = False
         self._discard_hooks: list[_DiscardHook] = []
         self._clients: dict[int, Client] = {}  # by process
+        self._backlogs: dict[int, Backlog] = {}  # by process
         self._memory: MemoryQueue | None = None
         self._typed, self.state = typed, types.SimpleNamespace()
         if lifespan is not None:
@@ -483,8 +493,14 @@ class App:
         """What a test has made never reaches the real queue, even after the test."""
         return (self._test_queue() or self)._exchange
 
+    def _backlog(self) -> Backlog:
+        if (memory := self._test_queue()) is not None:
+            return memory._backlog
+        return self._backlogs.get(os.getpid()) or self._backlogs.setdefault(
+            os.getpid(), Backlog(self._client().exchange))
+
     def _deferred(self, request: bytes) -> DeferredJob:
-        return DeferredJob(self._address.store_word, self._lasting_exchange(), request)
+        return DeferredJob(self._address.store_word, self._backlog(), request)
 
     def _client(self) -> Client:
         if (client := self._clients.get(os.getpid())) is None:

@@ -1,25 +1,29 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Jobs that are stored when a database transaction has committed.
 
-By then the caller's work is durable, and an exception would only keep other callbacks from running.
-So whatever the server would refuse is refused beforehand, and a later failure is logged."""
+Whatever the server would refuse is refused beforehand, while the caller can still roll back.
+_backlog.py takes over at the commit."""
 import datetime
 import json
 import shlex
 import time
-from collections.abc import Callable, Iterable, Sequence
+import weakref
+from collections.abc import Callable
 from typing import Any
 
-from ._client import JOBS_PER_WRITE, Exchange, QueueError, unframe
+from ._client import unframe
 from ._log import log
 from ._values import REFERENCE_ADVICE, Message
+
+lazy from ._backlog import Backlog
 
 # The server's limits, which apply here before there is a server to ask. A test compares the two.
 _MAX_ARGUMENT_NODES = 99_066  # 99,100, less those of the record around the arguments
 _MAX_NAME_BYTES = 255
 _MAX_WORD_BYTES = 100_000  # Linux passes a program no word of more than 128 KiB
-# A reply may repeat its job's arguments, and the server buffers only 1 MiB of unread replies.
-_MAX_BATCH_BYTES = 256 << 10
+
+# By id, for as long as a transaction or a Backlog has them.
+_deferred: weakref.WeakValueDictionary[str, DeferredJob] = weakref.WeakValueDictionary()
 
 
 def _nodes(value: Any) -> int:
@@ -39,79 +43,36 @@ def _time_word(ms: int) -> str:
     return at.isoformat(timespec="milliseconds") + "Z"
 
 
-class Commit:
-    """The jobs of one transaction. They are sent together, so that they share their syncs. Once the
-    server has not answered, the remaining jobs do not wait for it again."""
-
-    def __init__(self) -> None:
-        self._jobs: dict[DeferredJob, Callable[[Message], None]] = {}  # in order
-        self._outage: str | None = None
-        self._interruption: BaseException | None = None
-
-    def add(self, job: DeferredJob, stored: Callable[[Message], None] = lambda _: None) -> None:
-        """`stored` gets the server's reply, if the job is stored."""
-        self._jobs[job] = stored
-
-    def _send(self, batch: Sequence[DeferredJob]) -> Sequence[Message | str]:
-        """For each job, the server's reply or the reason why there is none."""
-        problem = self._outage
-        try:
-            if problem is None:
-                return batch[0].exchange([job.frame for job in batch])
-        except Exception as error:
-            problem = str(error)
-            if isinstance(error, QueueError) and error.reason in ("no_listener", "unknown_outcome"):
-                self._outage = problem
-        except BaseException as error:
-            self._interruption = error
-            self._outage = problem = f"interrupted by {type(error).__name__}"
-        return [problem] * len(batch)
-
-    def finish(self) -> None:
-        """Stores the jobs that were added, and logs each that is not stored. A SystemExit, such as
-        that of a web server's timeout, is put off until then."""
-        jobs, self._jobs = self._jobs, {}
-        accepted: list[tuple[DeferredJob, Message]] = []
-        for batch in _batches(jobs):
-            for job, reply in zip(batch, self._send(batch), strict=True):
-                if isinstance(reply, str) or reply["type"] == "error":
-                    job.log_loss(reply if isinstance(reply, str) else reply["error"]["message"])
-                else:
-                    accepted.append((job, reply))
-        for job, reply in accepted:
-            jobs[job](reply)
-        if self._interruption is not None:
-            raise self._interruption
-
-
-def _batches(jobs: Iterable[DeferredJob]) -> list[list[DeferredJob]]:
-    """Each is for one queue, and keeps the order of that queue's jobs."""
-    batches: list[list[DeferredJob]] = []
-    latest: dict[Exchange, tuple[list[DeferredJob], int]] = {}  # each with its bytes
-    for job in jobs:
-        batch, size = latest.get(job.exchange, ([], _MAX_BATCH_BYTES))
-        if len(batch) == JOBS_PER_WRITE or size + len(job.frame) > _MAX_BATCH_BYTES:
-            batch, size = [], 0
-            batches.append(batch)
-        batch.append(job)
-        latest[job.exchange] = batch, size + len(job.frame)
-    return batches
+def explain_absence(job_id: str) -> str | None:
+    """Why the server does not know a job, if this process has yet to store it."""
+    if (job := _deferred.get(job_id)) is None or job.is_settled:
+        return None
+    if job.is_kept:
+        return f"job {job_id} could not be stored yet ({job.problem})"
+    return (f"job {job_id} is stored only if its transaction commits, so wait for it after the "
+            "commit")
 
 
 class DeferredJob:
     """The `enqueue` request of a job of the store at `path`. Raises ValueError if the server would
     refuse the job itself."""
 
-    def __init__(self, path: str, exchange: Exchange, request: bytes) -> None:
-        self._path, self.exchange, self.frame = path, exchange, request
+    def __init__(self, path: str, backlog: Backlog, request: bytes) -> None:
+        self._path, self.backlog, self.frame = path, backlog, request
         self._request = unframe(request)
         self.id: str = self._request["options"]["id"]
+        self.lock: str | None = self._request["options"].get("lock")
+        self.announce: Callable[[Message], None] = lambda _: None  # gets the reply that stored it
+        self.is_settled = False  # it is stored, or logged as lost
+        self.is_kept = self.was_refused = False  # by its Backlog, and by the server
+        self.problem = "earlier jobs are still waiting"
         task = self._request["task"]
         check_value_count(task, self._request["args"])
         for name in task, self._request["options"]["queue"]:
             if (not isinstance(name, str) or not 0 < len(name.encode()) <= _MAX_NAME_BYTES
                     or "\0" in name):
                 raise ValueError(f"the name of a task or queue has 1 to 255 bytes, unlike {name!r}")
+        _deferred[self.id] = self
 
     def described(self) -> Message:
         """The members of the server's description that are known already."""
@@ -147,7 +108,15 @@ class DeferredJob:
             return f"printf %s {shlex.quote(arguments)} | {shlex.join([*words, '--args', '-'])}"
         return shlex.join([*words, "--args", arguments])
 
-    def log_loss(self, problem: str) -> None:
+    def log_delay(self) -> None:
+        """With the command, because a process that is killed logs nothing more."""
+        self.is_kept = True
+        log.warning("job %s (%s) is not stored yet (%s); this process keeps trying, and if it is "
+                    "killed first, run: %s", self.id, self._request["task"], self.problem,
+                    self._command())
+
+    def log_loss(self) -> None:
+        self.is_settled = True
         log.error("job %s (%s) could not be stored after its transaction committed (%s); to "
-                  "enqueue it again, run: %s", self.id, self._request["task"], problem,
+                  "enqueue it again, run: %s", self.id, self._request["task"], self.problem,
                   self._command())

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ._client import Exchange, QueueError, accepted, frame
+from ._commit import explain_absence
 from ._info import ENDED, JobInfo, job_info
 from ._log import log
 from ._producer import in_thread
@@ -45,7 +46,12 @@ class JobHandle[R]:
         return f"<JobHandle {self.id}>"
 
     def _ask(self, kind: str, **fields: object) -> Message:
-        return accepted(self._exchange([frame(kind, job_id=self.id, **fields)])[0])
+        try:
+            return accepted(self._exchange([frame(kind, job_id=self.id, **fields)])[0])
+        except QueueError as error:
+            if error.reason == "unknown_job" and (cause := explain_absence(self.id)):
+                error.args = (cause,)
+            raise
 
     def _pauses(self, timeout: Duration | None) -> Iterator[float]:
         """Yields the time until the next poll, for as long as the job has not ended."""

@@ -4,7 +4,6 @@
 Each job belongs to the innermost savepoint or transaction. A savepoint's commit passes its jobs to
 the enclosing one, the transaction's commit stores them, and any other end drops them. A job that a
 listener enqueues after the commit is stored at once."""
-import asyncio
 import inspect
 import weakref
 from collections.abc import Callable, Iterator, Sequence
@@ -12,7 +11,9 @@ from typing import Any
 
 from sqlalchemy import orm, util
 
-from ._commit import Commit, DeferredJob
+from ._backlog import Backlog, Commit
+from ._commit import DeferredJob
+from ._producer import in_thread
 
 _KEY = "varve.tasks"  # in Session.info
 
@@ -60,17 +61,44 @@ class _First:
         yield from self._listeners
 
 
-class _Waiting:
+class WaitingJobs:
     """The jobs of one session."""
 
     def __init__(self, session: Any) -> None:
         # By SessionTransaction, so they go with one that ends in another way.
         self._jobs: weakref.WeakKeyDictionary[Any, list[DeferredJob]] = weakref.WeakKeyDictionary()
-        self.is_async = False
+        self._session, self._is_async = weakref.ref(session), False
         events = session.dispatch
         events.after_commit = _First(self._commit, events.after_commit.for_modify(events))
 
-    def add(self, session: Any, jobs: Sequence[DeferredJob]) -> None:
+    @classmethod
+    def of(cls, given: Any) -> WaitingJobs:
+        current = given() if hasattr(given, "session_factory") else given  # a scoped session
+        session = getattr(current, "sync_session", current)
+        if not isinstance(session, orm.Session):
+            raise TypeError(f"on_commit must be a session of SQLAlchemy, not {given!r}")
+        if _KEY not in session.info:
+            session.info[_KEY] = cls(session)
+        waiting: WaitingJobs = session.info[_KEY]
+        waiting._is_async |= session is not current
+        return waiting
+
+    def has_some_for(self, backlog: Backlog) -> bool:
+        """In the present transaction. After the commit it is too late to ask for a server, so
+        that counts too."""
+        transaction = _innermost(session := self._session())
+        if transaction is None:
+            return _is_ending_commit(session)
+        while transaction is not None:
+            if transaction._state.name == "COMMITTED" or any(
+                    job.backlog is backlog for job in self._jobs.get(transaction, ())):
+                return True
+            transaction = transaction.parent
+        return False
+
+    def add(self, jobs: Sequence[DeferredJob]) -> None:
+        """Begins a transaction if the session has none, as `Session.add` does."""
+        session: Any = self._session()
         transaction = _innermost(session)
         if transaction is None and _is_ending_commit(session):
             self._store(jobs)
@@ -80,8 +108,8 @@ class _Waiting:
             self._commit(session)
 
     def _store(self, jobs: Sequence[DeferredJob]) -> None:
-        if self.is_async:
-            util.await_only(asyncio.to_thread(_store, jobs))
+        if self._is_async:
+            util.await_only(in_thread(lambda: _store(jobs)))
         else:
             _store(jobs)
 
@@ -96,16 +124,3 @@ class _Waiting:
             self._jobs.setdefault(outer, []).extend(jobs)
         else:
             self._store(jobs)
-
-
-def wait_for_commit(given: Any, jobs: Sequence[DeferredJob]) -> None:
-    """Begins a transaction if the session has none, as `Session.add` does."""
-    current = given() if hasattr(given, "session_factory") else given  # a scoped session
-    session = getattr(current, "sync_session", current)
-    if not isinstance(session, orm.Session):
-        raise TypeError(f"on_commit must be a session of SQLAlchemy, not {given!r}")
-    if _KEY not in session.info:
-        session.info[_KEY] = _Waiting(session)
-    waiting = session.info[_KEY]
-    waiting.is_async |= session is not current
-    waiting.add(session, jobs)

@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
+from ._backlog import Backlog
 from ._calls import Call, SharedLoop, tracking
 from ._client import QueueError, unframe
 from ._commit import check_value_count
@@ -105,6 +106,7 @@ class MemoryQueue:
     def __init__(self, find_task: Callable[[str], Task[Any, Any]], eager: bool) -> None:
         self.jobs = []
         self._find_task, self._eager = find_task, eager
+        self._backlog = Backlog(self._exchange, is_of_test=True)
         self._starting = threading.Lock()
         self._test_loop: asyncio.AbstractEventLoop | None = None  # within `async with`
         self._calls: dict[str, Sequence[Call]] = {}  # that each job's last run has left running

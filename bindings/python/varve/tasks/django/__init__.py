@@ -334,16 +334,17 @@ class Backend(_BaseTaskBackend):
         return result
 
     def _enqueue_on_commit(self, task: Any, job: DeferredJob, databases: Sequence[Any]) -> Any:
-        def announce(stored: Message) -> None:
-            object.__setattr__(result, "enqueued_at", _time(stored["inserted_at"]))
+        def announce(reply: Message) -> None:
+            object.__setattr__(result, "enqueued_at", _time(reply["job"]["inserted_at"]))
             _signals.task_enqueued.send_robust(type(self), task_result=result)
 
         result = self._result(task, job.described())
-        wait_for_commit(job, databases, announce)
+        job.announce = announce
+        wait_for_commit(job, databases)
         return result
 
     def get_result(self, result_id: str) -> Any:
-        if waiting := find_waiting(str(result_id)):
+        if waiting := find_waiting(str(result_id)) or self.app._backlog().find(str(result_id)):
             return self._stored_result(waiting.described(), None)
         handle = self.app.job(str(result_id))
         try:

@@ -8,14 +8,13 @@ or `atomic` block that rolls back, and with it the job.
 The blocks that a TestCase puts around each test do not count as a transaction."""
 import functools
 import itertools
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from django.db import connections, transaction
 
-from .._commit import Commit, DeferredJob
-from .._values import Message
-
+from .._backlog import Commit
+from .._commit import DeferredJob
 
 _moments = itertools.count()  # orders callbacks and savepoints
 
@@ -40,16 +39,15 @@ def open_transactions() -> tuple[list[Any], bool]:
 
 
 class _Waiting:
-    def __init__(self, job: DeferredJob, databases: Sequence[Any],
-                 stored: Callable[[Message], None]) -> None:
-        self.job, self._stored = job, stored
+    def __init__(self, job: DeferredJob, databases: Sequence[Any]) -> None:
+        self.job = job
         self.awaited = {connection.alias for connection in databases}
 
     def committed(self, alias: str, commit: Commit) -> None:
         if alias in self.awaited:
             self.awaited.remove(alias)
             if not self.awaited:
-                commit.add(self.job, lambda reply: self._stored(reply["job"]))
+                commit.add(self.job)
 
 
 class _Callback:
@@ -95,10 +93,12 @@ def _follow_savepoints(connection: Any) -> None:
     connection.savepoint, connection.savepoint_rollback = savepoint, savepoint_rollback
 
 
-def wait_for_commit(job: DeferredJob, databases: Sequence[Any],
-                    stored: Callable[[Message], None]) -> None:
-    """`stored` gets the job as the server describes it."""
-    waiting = _Waiting(job, databases, stored)
+def wait_for_commit(job: DeferredJob, databases: Sequence[Any]) -> None:
+    """For the first job of a transaction, raises QueueError if no server answers."""
+    if not any(callback.waiting.job.backlog is job.backlog
+               for connection in databases for callback in _callbacks(connection)):
+        job.backlog.require_server()
+    waiting = _Waiting(job, databases)
     for connection in databases:
         _follow_savepoints(connection)
         in_test_case = connection.atomic_blocks[0]._from_testcase

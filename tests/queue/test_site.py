@@ -208,17 +208,26 @@ with atomic():  # whose replies are more than the server buffers
 check.assertTrue(all(result.enqueued_at for result in results))
 """)
 
-    def test_only_a_missing_option_warns_and_only_once(self):
+    def test_without_on_commit_a_job_is_stored_at_once(self):
         self.serve("--create")
-        for change, warnings in ('["on_commit"] = False', 0), ('.pop("on_commit")', 1):
-            self.configure(change)
-            self.assertEqual(self.shell(f"""
-import logging, sys
-logging.basicConfig(stream=sys.stdout)
-with rolled_back():
-    send.enqueue("first"), send.enqueue({warnings})
-check.assertIn({warnings}, stored())
-""").count("enqueued inside a transaction"), warnings)
+        self.configure('["on_commit"] = False')
+        self.shell("""
+with check.assertNoLogs("varve.tasks"), rolled_back():
+    send.enqueue("first")
+check.assertEqual(stored(), {"first"})
+""")
+
+    def test_waiting_for_a_result_inside_its_transaction_fails(self):
+        self.serve("--create")
+        self.shell("""
+with check.assertRaisesRegex(RuntimeError, "wait for it after the commit"), atomic():
+    result = send.enqueue("Ada")
+    check.assertRaisesRegex(QueueError, "after the commit", app.job(result.id).result)
+    while not result.is_finished:
+        time.sleep(0.1)
+        result.refresh()
+check.assertEqual(stored(), set())
+""")
 
     def test_a_transaction_can_still_roll_back_when_it_finds_no_server(self):
         self.shell("""
@@ -284,16 +293,15 @@ with check.assertRaises(SystemExit), atomic():
         self.assertIn("6 passed", self.script("-m", "pytest", "--ds=settings", "shop/tests.py"))
         self.assertFalse(os.path.exists(self.store))
 
-    def test_without_the_option_a_test_reaches_the_queue_with_a_warning(self):
+    def test_without_isolation_a_test_reaches_the_queue(self):
         self.serve("--create")
-        self.configure('.pop("isolate_tests")')
+        self.configure('["isolate_tests"] = False')
         self.write("shop/tests.py", IMPORTS + """
 from django import test
 class Real(test.TestCase):
     def test_it(self):
-        with self.assertLogs("varve.tasks") as logged:
+        with self.assertNoLogs("varve.tasks"):
             send.enqueue("a"), send.enqueue("b")
-        self.assertEqual(["isolate_tests" in line for line in logged.output], [True])
 """)
         self.manage("test")
         self.assertEqual(len(self.listed("list")), 2)

@@ -31,8 +31,8 @@ from .._job import current_job
 from .._terms import LockPattern
 from .._testing import running_loop
 from .._values import Duration, Message, signature_of
-from ._site_app import shared_app, tests_are_running
-from ._transactions import find_waiting, open_transactions, wait_for_commit
+from ._site_app import shared_app
+from ._transactions import open_transactions, poll_waiting, wait_for_commit
 
 _PACKAGE = ("django_tasks" if django.VERSION < (6,) or any(
     name.split(".")[0] == "django_tasks" for name in settings.INSTALLED_APPS) else "django.tasks")
@@ -298,19 +298,14 @@ class Backend(_BaseTaskBackend):
 
     def _awaited_databases(self, path: str) -> list[Any]:
         """Those whose transactions a new job of this task waits for."""
-        if (waits := self.options.get("on_commit")) is False:
+        if not self.options.get("on_commit", True):
             return []
         databases, has_manual = open_transactions()
-        if databases and not waits:
-            self.app._warn_once(
-                '%s was enqueued inside a transaction, so its job may run before the commit, and '
-                'despite a rollback; set "on_commit": True in TASKS["%s"]["OPTIONS"] to store jobs '
-                "at the commit, or False to keep storing them at once", path, self.alias)
-        elif has_manual:
+        if has_manual:
             self.app._warn_once(
                 "%s was enqueued while autocommit is off, so its job cannot wait for that "
                 "transaction; use transaction.atomic, or enqueue it after the commit", path)
-        return databases if waits else []
+        return databases
 
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Message) -> Any:
         self.validate_task(task)
@@ -319,12 +314,6 @@ class Backend(_BaseTaskBackend):
         _call_options.set(None)  # they are not for the jobs that a signal's receivers enqueue
         own = self._enqueued_task(task).using(queue=task.queue_name, at=task.run_after, **options)
         request = own._request((), arguments, full=True)
-        if ("isolate_tests" not in self.options and tests_are_running()
-                and self.app._test_queue() is None):
-            self.app._warn_once(
-                'a test has enqueued %s in the real queue; set "isolate_tests": True in '
-                'TASKS["%s"]["OPTIONS"] to keep the jobs of tests in memory, or False to allow it',
-                own.name, self.alias)
         if databases := self._awaited_databases(own.name):
             return self._enqueue_on_commit(task, self.app._deferred(request), databases)
         job = accepted(*self.app._exchange([request]))["job"]
@@ -344,7 +333,7 @@ class Backend(_BaseTaskBackend):
         return result
 
     def get_result(self, result_id: str) -> Any:
-        if waiting := find_waiting(str(result_id)) or self.app._backlog().find(str(result_id)):
+        if waiting := poll_waiting(str(result_id)) or self.app._backlog().find(str(result_id)):
             return self._stored_result(waiting.described(), None)
         handle = self.app.job(str(result_id))
         try:

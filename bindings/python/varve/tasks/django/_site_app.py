@@ -45,9 +45,9 @@ def _site_locale() -> Iterator[None]:
 
 
 class SiteApp(App):
-    """With `isolate_tests`, the jobs of tests stay in memory outside `testing` blocks too."""
+    """Unless `isolate_tests` is False, the jobs of tests never leave the memory."""
 
-    def __init__(self, *, lifespan: str | None = None, isolate_tests: bool | None = None,
+    def __init__(self, *, lifespan: str | None = None, isolate_tests: bool = True,
                  **options: Any) -> None:
         super().__init__(**options)
         self.around(_site_locale)

@@ -8,6 +8,7 @@ or `atomic` block that rolls back, and with it the job.
 The blocks that a TestCase puts around each test do not count as a transaction."""
 import functools
 import itertools
+import time
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -17,6 +18,8 @@ from .._backlog import Commit
 from .._commit import DeferredJob
 
 _moments = itertools.count()  # orders callbacks and savepoints
+# A caller that asks for a waiting job so often and for so long is waiting for its result.
+_MAX_POLLS, _MAX_POLLING_SECONDS = 3, 2
 
 
 def _own_blocks(connection: Any) -> list[Any]:
@@ -42,6 +45,15 @@ class _Waiting:
     def __init__(self, job: DeferredJob, databases: Sequence[Any]) -> None:
         self.job = job
         self.awaited = {connection.alias for connection in databases}
+        self._polls, self._first_poll = 0, 0.0
+
+    def note_poll(self) -> None:
+        self._polls, self._first_poll = self._polls + 1, self._first_poll or time.monotonic()
+        if self._polls > _MAX_POLLS and time.monotonic() > self._first_poll + _MAX_POLLING_SECONDS:
+            raise RuntimeError(
+                f"job {self.job.id} is stored only when its transaction commits, so it cannot "
+                'finish inside it; wait for it after the commit, or set "on_commit": False in the '
+                "backend's OPTIONS")
 
     def committed(self, alias: str, commit: Commit) -> None:
         if alias in self.awaited:
@@ -117,11 +129,15 @@ def wait_for_commit(job: DeferredJob, databases: Sequence[Any]) -> None:
             entries.insert(position + 1, entries.pop())
 
 
-def find_waiting(job_id: str) -> DeferredJob | None:
-    """Among the jobs that wait for the calling thread's transactions."""
-    return next((callback.waiting.job for connection in connections.all(initialized_only=True)
-                 for callback in _callbacks(connection)
-                 if callback.waiting.job.id == job_id and callback.waiting.awaited), None)
+def poll_waiting(job_id: str) -> DeferredJob | None:
+    """Finds it among the jobs that wait for the calling thread's transactions. Raises RuntimeError
+    if the caller keeps asking, because it would do so for ever."""
+    for connection in connections.all(initialized_only=True):
+        for callback in _callbacks(connection):
+            if callback.waiting.job.id == job_id and callback.waiting.awaited:
+                callback.waiting.note_poll()
+                return callback.waiting.job
+    return None
 
 
 @functools.cache

@@ -112,11 +112,12 @@ TEST(Follow, ShowsAndTakesTheRecordNumbersOfALog) {
   const std::string store = (scratch / "s").string();
   make_log(store, {"AAAA", "BBBB", "CCCC", "DDDD"});
   change_log(store, [](arena::Journal& log) { return log.drop_before_number(2); });
-  const RunResult last = run_tool({"cat", "--numbers", "--from", "3", store});
+  const RunResult last = run_tool({"cat", "--from", "3", store});
   EXPECT_THAT(lines_of(last.out),
               testing::ElementsAre(testing::StartsWith(R"({"number":3,"frame":1,)")));
+  EXPECT_EQ(run_tool({"follow", "--from", "3", "--limit", "1", store}).out, last.out);
   EXPECT_EQ(run_tool({"follow", "--numbers", "--from", "3", "--limit", "1", store}).out, last.out);
-  EXPECT_THAT(run_tool({"cat", store}).out, testing::StartsWith(R"({"frame":0,)"));
+  EXPECT_THAT(run_tool({"cat", store}).out, testing::StartsWith(R"({"number":2,"frame":0,)"));
   EXPECT_THAT(run_tool({"follow", "--from", "1", "--idle-exit", "1", store}).err,
               testing::HasSubstr("record 1 was dropped"));
 

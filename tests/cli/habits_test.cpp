@@ -234,15 +234,13 @@ TEST_F(Habits, QuietVerifyPrintsOnlyProblems) {
   EXPECT_THAT(run_real(words).out, AllOf(testing::StartsWith("torn"), Not(HasSubstr("kladde"))));
 }
 
-TEST_F(Habits, EdgesCanBeSorted) {
+TEST_F(Habits, EdgesAreInTheOrderOfTheirWriting) {
   for (const std::string source : {"b", "a"}) {
     run_real({"append", store("arena")},
              R"({"payload":{"mutations":[{"Relation":{"sourceId":")" + source +
                  R"(","relationType":"r","targetId":"t","validFrom":0,"validTo":0}}]}})");
   }
   EXPECT_THAT(run_real({"state", store("arena")}).out, testing::ContainsRegex("\"b\".*\"a\""));
-  EXPECT_THAT(run_real({"state", store("arena"), "--sorted-edges"}).out,
-              testing::ContainsRegex("\"a\".*\"b\""));
 }
 
 TEST_F(Habits, AnExportedTableAnswersToItsName) {

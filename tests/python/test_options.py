@@ -52,7 +52,6 @@ FORMAT_OPTIONS: dict[str, dict[str, object]] = {
         "number": "1",
         "numbers": None,
         "generation": "gen-1",
-        "sorted-edges": None,
     },
     "kladde": {"id": "2", "world": "older", "full": None},
     "tay": {
@@ -63,7 +62,7 @@ FORMAT_OPTIONS: dict[str, dict[str, object]] = {
         "schedules": None,
     },
 }
-SETTINGS = "active-only from numbers generation sorted-edges world full schedules".split()
+SETTINGS = "active-only from numbers generation world full schedules".split()
 SHAPING = {
     "columns": "seq",
     "int64": "string",

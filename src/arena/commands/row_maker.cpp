@@ -6,6 +6,7 @@
 #include "base/format.hpp"
 #include "base/whole_number.hpp"
 #include "engine/row_batcher.hpp"
+#include "model/log_numbers.hpp"
 
 namespace varve::arena {
 
@@ -30,8 +31,9 @@ Result<LogRequest> log_request(const ScanRequest& request, const OpenOptions& op
   out.first_frame = from - first;
   out.first_number = first;
   VARVE_ASSIGN(out.numbers, NumberFilter::of(request.predicate));
-  out.wants_number =
-      wants(LogColumn::number) || out.numbers.is_set() || opened.options.contains("numbers");
+  out.wants_number = wants(LogColumn::number) || out.numbers.is_set() ||
+                     opened.options.contains("numbers") ||
+                     (map.is_bare() && opened.options.contains(model::k_numbers_if_bare_option));
   return out;
 }
 

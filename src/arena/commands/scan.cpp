@@ -179,7 +179,6 @@ Result<ScanSummary> ArenaView::scan(const ScanRequest& request, BatchSink& sink,
     return fail(ErrorCode::invalid_argument, "number",
                 "the filter 'number' applies only to the log");
   }
-  model::warn_of_state_option(request, "sorted-edges", findings);
   if (auto* const follower = sink.resumable_sink()) {
     follower->set_extent(log_extent(map_.live_name, map_.start.ordinal));
   }

@@ -57,8 +57,7 @@ std::string json_list(const std::vector<std::string>& texts) {
 class RowWriter {
  public:
   RowWriter(const ScanRequest& request, BatchSink& sink)
-      : sorts_edges_(request.options.contains("sorted-edges")),
-        ids_(model::filter_values(request.predicate, "id")),
+      : ids_(model::filter_values(request.predicate, "id")),
         batcher_(state_schema(), request, sink, k_batch_rows) {}
 
   // Whether a row with these names is wanted.
@@ -67,7 +66,6 @@ class RowWriter {
              return std::ranges::find(ids_, name) != ids_.end();
            });
   }
-  bool sorts_edges() const { return sorts_edges_; }
 
   RowWriter& begin(std::string_view kind) { return text(k_kind, kind); }
   RowWriter& text(StateColumn column, std::string_view value) {
@@ -97,7 +95,6 @@ class RowWriter {
   Result<std::uint64_t> finish() { return batcher_.finish(); }
 
  private:
-  bool sorts_edges_;
   std::vector<std::string> ids_;
   model::RowBatcher batcher_;
   BatchBuilder& builder_ = batcher_.builder();
@@ -186,11 +183,7 @@ Result<bool> write_relations(RowWriter& rows, const LiveState& state) {
       if (!go_on) return false;
     }
   }
-  auto relations = state.ordered_relations();
-  if (rows.sorts_edges()) {
-    std::ranges::sort(relations, [](const auto* a, const auto* b) { return a->first < b->first; });
-  }
-  for (const auto* entry : relations) {
+  for (const auto* entry : state.ordered_relations()) {
     const auto& [edge, relation] = *entry;
     const auto& [source, name, target] = edge;
     if (!rows.wanted({source, name, target})) {

@@ -18,7 +18,7 @@ struct OrdinaryOptions {
 constexpr OrdinaryOptions k_ordinary_options[] = {
     {"append", "lines sync batch ack json keep-valid-prefix set-aside passphrase-file"},
     {"cat",
-     "limit reverse payload numbers number from seq since until did collection kind job type as "
+     "limit reverse payload number from seq since until did collection kind job type as "
      "strict json passphrase-file"},
     {"compact", "dry-run retention full merge-blocks watermark json passphrase-file"},
     {"convert", "output dry-run retention json"},
@@ -30,7 +30,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
      "output app table lexicon columns containing prefix did-file archive keep "
      "collection narrow from history changes catch-up metrics api-key-file"},
     {"follow",
-     "from cursor-file table columns numbers payload did collection kind active-only limit "
+     "from cursor-file table columns payload did collection kind active-only limit "
      "idle-exit allow-gap lexicon json"},
     {"gaps", "accept dry-run json"},
     {"get", "number output payload root json force passphrase-file"},

@@ -8,7 +8,7 @@ namespace varve::cli {
 namespace {
 
 Result<int> cat(Session& session, const std::string& path) {
-  VARVE_ASSIGN(const Target target, locate_target(session, path));
+  VARVE_ASSIGN(const Target target, locate_numbered_target(session, path));
   VARVE_ASSIGN(const ScanRequest request, scan_request(session, target, Face::log));
   VARVE_ASSIGN(const auto view, open_view(session, target));
   if (session.has("plan")) {

@@ -148,7 +148,7 @@ Result<int> follow(Session& session, const std::string& path) {
         "and follow that",
         path);
   }
-  VARVE_ASSIGN(const Target target, locate_target(session, path));
+  VARVE_ASSIGN(const Target target, locate_numbered_target(session, path));
   VARVE_ASSIGN(store::FollowRequest request, follow_request(session, target));
   std::optional<store::CursorFile> file;
   std::optional<SignalGuard> guard;  // so that the cursor is saved first

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/read/scan_verb.hpp"
 
+#include <algorithm>
+
 #include "base/format.hpp"
 #include "cli/exit_codes.hpp"
 #include "encoders/text/json_lines.hpp"
 #include "engine/verdict_sink.hpp"
 #include "model/cursor.hpp"
+#include "model/log_numbers.hpp"
 #include "model/typed_tables.hpp"
 #include "store/damage_advice.hpp"
 #include "terminal/numbers.hpp"
@@ -58,6 +61,14 @@ void FindingPrinter::finish() {
     session_.message(base::format("{}: and {} more; `varve verify` lists them", store_,
                                   terminal::counted(seen_ - limit_, "finding")));
   }
+}
+
+Result<Target> locate_numbered_target(const Session& session, const std::string& path) {
+  VARVE_ASSIGN(Target target, locate_target(session, path));
+  if (std::ranges::contains(target.format->options(), "numbers", &OptionSpec::name)) {
+    target.options.emplace(model::k_numbers_if_bare_option, "1");
+  }
+  return target;
 }
 
 Result<ScanRequest> scan_request(const Session& session, const Target& target, Face face) {

@@ -11,6 +11,9 @@
 
 namespace varve::cli {
 
+// As locate_target(), for `cat` and `follow`, which print a log's records with their numbers.
+Result<Target> locate_numbered_target(const Session& session, const std::string& path);
+
 // A request with what the command line says about the scan.
 Result<ScanRequest> scan_request(const Session& session, const Target& target, Face face);
 

@@ -77,10 +77,6 @@ Result<void> read_master_key(io::FileSystem& files, const std::string& key_file,
                           "the payloads cannot be decrypted without this key; restore it, or pass "
                           "--key-file if it is kept elsewhere",
                           Verdict::unknown));
-    // Released programs try again with their key when opening fails with this code.
-    if (map.refusal && map.refusal->reason == reasons::k_key_missing) {
-      map.refusal->code = ErrorCode::damaged;
-    }
   }
   if (map.key || !bytes || !check) {
     return {};

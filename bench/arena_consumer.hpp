@@ -15,8 +15,8 @@
 #include <csignal>
 #include <format>
 
+#include "arena/log/consumer.hpp"
 #include "bench/arena_outbox.hpp"
-#include "varve/arena_consumer.hpp"
 
 namespace varve::bench {
 inline std::atomic<std::uint64_t> g_syncs = 0;  // of this process, by any library

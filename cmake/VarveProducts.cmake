@@ -15,7 +15,7 @@ set(varve_program_folders tools src/http src/serve src/explorer src/gateway src/
 # The components, which are the targets varve::NAME. `varve` is the whole library.
 set(varve_component_log arena_log c_log)
 set(varve_component_documents kladde_document)
-set(varve_component_arena ${varve_component_log} arena c_arena)
+set(varve_component_arena ${varve_component_log} arena c)
 set(varve_component_kladde kladde c)
 set(varve_component_tay tay c_jobs)
 set(varve_component_jss jss c)

@@ -8,11 +8,6 @@ varve_module(c_log WARM
   FOLDERS log
   USES base arena_log)
 
-varve_module(c_arena WARM
-  FOLDERS arena
-  USES base io model arena c
-  MAY_USE store_repair)
-
 varve_module(c_jobs WARM
   FOLDERS jobs
   USES base io model c tay tay_queue)

@@ -53,7 +53,7 @@ void raise(const py::object& type, const Error& error) {
 // Python calls this for a name that the module lacks.
 void refuse_missing_name(const std::string& name) {
   constexpr std::pair<const char*, const char*> k_names_of[] = {
-      {"log", "Log LogReader NumberedLog Consumer"},
+      {"log", "LogReader NumberedLog Consumer"},
       {"queue", "JobStore ask_job_owner check_job"},
       {"feed", "Store ScanArguments Findings LineScan Following ExportOptions"}};
   for (const auto& [product, defined] : k_names_of) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Writing the arena journal: create, append, recover, compact. For readers see store.hpp,
-// and arena_reader.hpp for reading by position.
+// Writing a store of Warm: create, append, recover, compact. For readers see store.hpp, and
+// arena_reader.hpp for reading by position. A program that keeps its own log uses log.hpp.
 //
 // A store is a directory that holds `vectors_data.bin`, or such a directory alone (a bare arena, in
 // which payloads may be any bytes). Section numbers are those of the format description.
@@ -243,7 +243,7 @@ class Journal {
   // The same by number; does nothing if no record is that old. ErrorCode::invalid_argument
   // (number-ahead) if `number` is greater than numbers().end.
   [[nodiscard]] Result<void> drop_before_number(std::uint64_t number);
-  // Drops the records that every Consumer (arena_consumer.hpp) has committed: none if there is no
+  // Drops the records that every varve::Consumer (log.hpp) has committed: none if there is no
   // consumer, or if a place is unusable. With lazy_drop it normally needs no sync, so a power
   // failure may bring the records back; no consumer that saved its place gets them again.
   [[nodiscard]] Result<ConsumedRecords> drop_consumed();

@@ -5,8 +5,8 @@
  *
  * A call that can fail returns VARVE_WAL_OK or the kind of failure. In the second case it fills
  * `error`, which needs no freeing. `error` may be NULL, and so may a pointer for a result that is
- * only a number. No C++ exception leaves a call. The names begin with varve_wal, so this header can
- * be included together with varve.h, whose varve_log is the layer below with other defaults. */
+ * only a number. No C++ exception leaves a call. This header can be included together with
+ * varve.h. */
 #ifndef VARVE_LOG_H
 #define VARVE_LOG_H
 
@@ -67,8 +67,8 @@ typedef struct varve_wal varve_wal;
  * recovered, and keeps its settings. Since 0.8. */
 varve_wal_code varve_wal_open(const char* path, varve_wal** log, varve_wal_error* error);
 
-/* What opening found that an operator should know, such as lost records. It is normally empty, and
- * is valid until the log is closed. Since 0.8. */
+/* What an operator should know: that records were lost, or that the log is not standalone. It is
+ * normally empty, and is valid until the log is closed. Since 0.8. */
 const char* varve_wal_warning(const varve_wal* log);
 
 /* Syncs, lets another writer open the log, and frees the handle, even if it fails. No other call on

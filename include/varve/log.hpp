@@ -82,7 +82,8 @@ class Log {
   // Removes all records. The next one gets `number`.
   [[nodiscard]] Result<void> restart_at(std::uint64_t number);
 
-  // What opening found that an operator should know, such as lost records. Normally empty.
+  // What an operator should know: that records were lost, or that the log is not standalone.
+  // Normally empty.
   [[nodiscard]] std::string warning() const;
   // Syncs, and lets another writer open the log. So does the destructor, but it reports no failure.
   [[nodiscard]] Result<void> close();

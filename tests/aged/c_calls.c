@@ -2,6 +2,7 @@
 /* Makes one call of the C interface and prints its result. It exits as the program would.
  *
  *   aged_c_calls CALL STORE [ARGUMENT] */
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +10,7 @@
 
 #include "../capi/arrow_structs.h"
 #include "varve.h"
+#include "varve/log.h"
 #include "varve/tay_jobs.h"
 
 enum { k_batch = 100 };
@@ -16,6 +18,7 @@ enum { k_batch = 100 };
 static const char* path;
 static const char* argument;
 static varve_error* error;
+static varve_wal_error log_error;
 static char* json; /* printed at the end, if a call has set it */
 
 static int same(const char* a, const char* b) { return strcmp(a, b) == 0; }
@@ -32,14 +35,13 @@ static void print_finding(void* user, const varve_finding* finding) {
   }
 }
 
-static void print_records(uint64_t first, const varve_bytes* payloads, size_t count) {
-  for (size_t i = 0; i < count; ++i) {
-    printf("%" PRIu64 " ", first + i);
-    for (size_t at = 0; at < payloads[i].size; ++at) {
-      printf("%02x", ((const unsigned char*)payloads[i].data)[at]);
-    }
-    printf("\n");
+static int print_record(void* user, const varve_wal_record* record) {
+  (void)user;
+  printf("%" PRIu64 " ", record->number);
+  for (size_t at = 0; at < record->size; ++at) {
+    printf("%02x", ((const unsigned char*)record->data)[at]);
   }
+  return printf("\n") < 0;
 }
 
 static int print_job(void* user, const varve_job* job) {
@@ -92,48 +94,39 @@ static void read_store(const char* call) {
 }
 
 static void read_numbers(void) {
-  varve_log_reader* reader = NULL;
-  uint64_t number = 0;
-  varve_bytes payloads[k_batch];
-  size_t count = 0;
-  if (varve_log_reader_open(path, &reader, &error) == VARVE_OK &&
-      varve_log_reader_first_number(reader, &number, &error) == VARVE_OK) {
-    while (varve_log_reader_read_batch(reader, number, k_batch, 0, payloads, &count, &error) ==
-               VARVE_OK &&
-           count != 0) {
-      print_records(number, payloads, count);
-      number += count;
-    }
+  varve_wal_reader* reader = NULL;
+  if (varve_wal_reader_open(path, &reader, &log_error) == VARVE_WAL_OK) {
+    varve_wal_reader_for_each(reader, 0, print_record, NULL, NULL, &log_error);
   }
-  varve_log_reader_close(reader);
+  varve_wal_reader_close(reader);
 }
 
 static void consume(void) {
-  varve_consumer* consumer = NULL;
-  uint64_t first = 0;
-  varve_bytes payloads[k_batch];
+  varve_wal_consumer* consumer = NULL;
+  const varve_wal_record* batch = NULL;
   size_t count = 0;
-  varve_code code = varve_consumer_open(path, argument, &consumer, &error);
-  while (code == VARVE_OK &&
-         varve_consumer_read_batch(consumer, k_batch, 0, payloads, &first, &count, &error) ==
-             VARVE_OK &&
+  varve_wal_code code = varve_wal_consumer_open(path, argument, &consumer, &log_error);
+  while (code == VARVE_WAL_OK &&
+         varve_wal_consumer_read_batch(consumer, k_batch, 0, &batch, &count, &log_error) ==
+             VARVE_WAL_OK &&
          count != 0) {
-    print_records(first, payloads, count);
-    code = varve_consumer_commit(consumer, first + count - 1, &error);
+    for (size_t i = 0; i < count; ++i) {
+      print_record(NULL, &batch[i]);
+    }
+    code = varve_wal_consumer_commit(consumer, &log_error);
   }
-  varve_consumer_close(consumer);
+  varve_wal_consumer_close(consumer);
 }
 
 static void append_to_log(void) {
-  const varve_bytes record = {argument, strlen(argument)};
-  varve_log* log = NULL;
+  varve_wal* log = NULL;
   uint64_t number = 0;
-  if (varve_log_open(path, &log, &error) == VARVE_OK) {
-    if (varve_log_append_numbered(log, &record, 1, 1, &number, &error) == VARVE_OK) {
-      printf("%" PRIu64 "\n", number);
-    }
-    varve_log_close(log, error == NULL ? &error : NULL);
+  if (varve_wal_open(path, &log, &log_error) == VARVE_WAL_OK &&
+      varve_wal_append(log, argument, strlen(argument), VARVE_WAL_ANY_NUMBER, &number,
+                       &log_error) == VARVE_WAL_OK) {
+    printf("%" PRIu64 "\n", number);
   }
+  varve_wal_close(log, log_error.code == VARVE_WAL_OK ? &log_error : NULL);
 }
 
 static void append_line(void) {
@@ -183,6 +176,24 @@ static void make_call(const char* call) {
   }
 }
 
+/* For the refusals that the table expects. */
+static int exit_code_of_log_error(void) {
+  switch (log_error.system_errno) {
+    case ENOENT:
+    case ENOTDIR:
+      return 66;
+    case EEXIST:
+      return 73;
+    case EROFS:
+      return 77;
+    default:
+      return log_error.code == VARVE_WAL_NOT_A_STORE        ? 66
+             : log_error.code == VARVE_WAL_LOCKED           ? 75
+             : log_error.code == VARVE_WAL_INVALID_ARGUMENT ? 64
+                                                            : 74;
+  }
+}
+
 int main(int count, char** words) {
   if (count < 3) {
     return 64;
@@ -190,6 +201,10 @@ int main(int count, char** words) {
   path = words[2];
   argument = count > 3 ? words[3] : "";
   make_call(words[1]);
+  if (log_error.code != VARVE_WAL_OK) {
+    fprintf(stderr, "%s\n", log_error.text);
+    return exit_code_of_log_error();
+  }
   if (json != NULL) {
     printf("%s\n", json);
   }

@@ -109,6 +109,8 @@ OF_LOCAL_PLACES = [
      "a restore replaces only a store, not a backup's directory"),
     (f"*.consumer {QUEUE_OWNERS}", "*", "backup", (66, 73), "neither a segment|not empty|data dir",
      "a service must not use up a backup"),
+    ("c.reader c.log", "log", "backup", (66,), "neither a segment|no log",
+     "varve/log.h links nothing of backups, and takes the log's own directory"),
 ]
 REFUSALS = [Refusal(*row) for row in OF_ADDRESSES + OF_STORES + OF_LOCAL_PLACES]
 

@@ -137,7 +137,6 @@ def value(at):
 def reader(at):
     with varve.LogReader(at.path) as log:
         same({one.number: one.payload for one in log.numbered_records()}, at.model.records)
-        same([one.payload for one in log.records()], list(at.model.records.values()))
 
 
 def consumed(at, taken):
@@ -168,8 +167,8 @@ def latecomer(at):
 
 @python("log", writes=True)
 def log(at):
-    with varve.Log.open_or_create(at.path, standalone=True) as outbox:
-        same(list(outbox.append_numbered([b"hi"])), [at.model.end])
+    with varve.open_log(at.path) as outbox:
+        same(outbox.append(b"hi"), at.model.end)
         same(outbox.drop_consumed(), 0)
     at.model.records[at.model.end] = b"hi"
     check(at.path, at.model)

@@ -2,8 +2,8 @@
 // A standalone log at /log, its consumers, and what they cost.
 #pragma once
 
+#include "arena/log/consumer.hpp"
 #include "tests/arena/short_log.hpp"
-#include "varve/arena_consumer.hpp"
 
 namespace varve::arena::test {
 

@@ -4,12 +4,12 @@
 
 #include <fstream>
 
+#include "arena/log/consumer.hpp"
 #include "engine/backup/hashing_files.hpp"
 #include "engine/tree_copy.hpp"
 #include "store/backup/prune_plan.hpp"
 #include "tests/backup/written_store.hpp"
 #include "tests/support.hpp"
-#include "varve/arena_consumer.hpp"
 
 namespace varve::test {
 namespace {

@@ -4,6 +4,7 @@
 #include <functional>
 #include <thread>
 
+#include "arena/log/consumer.hpp"
 #include "base/bytes.hpp"
 #include "engine/replace/salvage_in_place.hpp"
 #include "store/backup/backup_series.hpp"
@@ -15,7 +16,6 @@
 #include "tests/sim/simulated.hpp"
 #include "tests/store/probe_stores.hpp"
 #include "tests/support.hpp"
-#include "varve/arena_consumer.hpp"
 #include "varve/kladde_document.hpp"
 
 namespace varve::test {

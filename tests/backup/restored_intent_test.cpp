@@ -2,10 +2,10 @@
 // What `restore --replace` does to the consumers and policies that have changed since its backup.
 #include <gmock/gmock.h>
 
+#include "arena/log/consumer.hpp"
 #include "tay/admin/restore_impact.hpp"
 #include "tay/queue/files/policy_file.hpp"
 #include "tests/backup/backed_up_store.hpp"
-#include "varve/arena_consumer.hpp"
 
 namespace varve::test {
 namespace {

@@ -5,6 +5,7 @@
 
 #include <gmock/gmock.h>
 
+#include "arena/log/consumer.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/note_file.hpp"
 #include "model/common_entries.hpp"
@@ -13,7 +14,6 @@
 #include "tay/queue/files/policy_file.hpp"
 #include "tay/queue/files/terms_file.hpp"
 #include "tests/backup/backed_up_store.hpp"
-#include "varve/arena_consumer.hpp"
 
 namespace varve::test {
 namespace {

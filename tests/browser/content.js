@@ -53,8 +53,8 @@ function makeArchive() {
 // The log of the guide, after its first drop.
 function makeOutbox() {
   const program = `import varve
-with varve.Log.open_or_create("outbox", standalone=True) as log, varve.Consumer("outbox", "mailer") as mailer:
-    log.append_numbered([f"invoice {n} für Zoë".encode() for n in range(303)])
+with varve.open_log("outbox") as log, varve.Consumer("outbox", "mailer") as mailer:
+    log.append_batch([f"invoice {n} für Zoë".encode() for n in range(303)])
     mailer.read_batch(limit=120)
     mailer.commit()
     log.drop_consumed()`;

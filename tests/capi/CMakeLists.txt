@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 # The C interface, used from C11, and the names that it exports.
-foreach(name jobs round_trip writers hurt held log print_scan)
+foreach(name jobs round_trip writers hurt held log earlier_logs print_scan)
   set(target capi_${name})
   add_executable(${target} ${name}.c)
   set_target_properties(${target} PROPERTIES
@@ -14,9 +14,12 @@ foreach(name jobs round_trip writers hurt held log print_scan)
     continue()  # python.options runs it
   endif()
   set(scratch "${CMAKE_CURRENT_BINARY_DIR}/scratch-${name}")
+  set(prepare "rm -rf \"$2\" && mkdir -p \"$2\"")
+  if(name STREQUAL earlier_logs)
+    string(APPEND prepare " && tar -xzf \"${PROJECT_SOURCE_DIR}/tests/earlier/log/stores.tar.gz\" -C \"$2\"")
+  endif()
   add_test(NAME capi.${name}
-           COMMAND sh -c "rm -rf \"$2\" && mkdir -p \"$2\" && exec \"$1\" \"$2\"" sh
-                   $<TARGET_FILE:${target}> "${scratch}")
+           COMMAND sh -c "${prepare} && exec \"$1\" \"$2\"" sh $<TARGET_FILE:${target}> "${scratch}")
 endforeach()
 add_test(NAME capi.symbols
          COMMAND "${Python_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/check_symbols.py"

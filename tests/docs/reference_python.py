@@ -16,7 +16,6 @@ NOT_CONSTRUCTED = ("Scan", "VerifyReport", "JobFailed", "JobHandle", "MemoryQueu
                    "NumberedLog", "Task", "Writer")
 # From the first text on, these docstrings repeat another page. The second text replaces that part.
 ELSEWHERE = {
-    "Log": ("`standalone`", "See [the options of a log](arena.md#standalone-logs)."),
     "varve.salvage": ("`max_loss`", "The other options are [the command's](commands.md#salvage), "
                       "and `fill_from` may be a list. Returns the report, schema varve.salvage/1."),
 }

@@ -3,11 +3,25 @@
 
 #include "tests/store/probe_stores.hpp"
 #include "varve.h"
+#include "varve/log.h"
 #include "varve/tay_jobs.h"
 
 namespace varve::test {
 
 namespace {
+
+Result<void> result_of_c_call(int code, const char* reason, const char* text) {
+  switch (code) {
+    case VARVE_OK:
+      return {};
+    case VARVE_NO_MEMORY:
+      throw std::bad_alloc();
+    case VARVE_INTERNAL:
+      throw HostFault();
+    default:  // the enumerations have the same order
+      return fail(static_cast<ErrorCode>(code - VARVE_IO), reason, text);
+  }
+}
 
 // Calls a C function, whose last parameter takes the error. An exception that left it would end the
 // test program.
@@ -16,16 +30,15 @@ Result<void> call_c(Function function, Arguments... arguments) {
   varve_error* error = nullptr;
   const varve_code code = [&]() noexcept { return function(arguments..., &error); }();
   const std::unique_ptr<varve_error, decltype(&varve_error_free)> owned(error, varve_error_free);
-  switch (code) {
-    case VARVE_OK:
-      return {};
-    case VARVE_NO_MEMORY:
-      throw std::bad_alloc();
-    case VARVE_INTERNAL:
-      throw HostFault();
-    default:  // the two enumerations have the same order
-      return fail(static_cast<ErrorCode>(code - VARVE_IO), error->reason, error->text);
-  }
+  return result_of_c_call(code, owned ? owned->reason : "", owned ? owned->text : "");
+}
+
+// The same for a function of varve/log.h.
+template <class Function, class... Arguments>
+Result<void> call_wal(Function function, Arguments... arguments) {
+  varve_wal_error error{};
+  const varve_wal_code code = [&]() noexcept { return function(arguments..., &error); }();
+  return result_of_c_call(code, error.reason, error.text);
 }
 
 class OfCWriter final : public AnyWriter {
@@ -51,23 +64,25 @@ class OfCWriter final : public AnyWriter {
 
 class OfCLog final : public AnyWriter {
  public:
-  ~OfCLog() override { varve_log_close(log_, nullptr); }
-  Result<void> open(const std::string& path) { return call_c(varve_log_open, path.c_str(), &log_); }
+  ~OfCLog() override { varve_wal_close(log_, nullptr); }
+  Result<void> open(const std::string& path) {
+    return call_wal(varve_wal_open, path.c_str(), &log_);
+  }
   Result<void> add(unsigned number) override {
     const std::string text = text_of_record(number);
-    const varve_bytes record{text.data(), text.size()};
-    return call_c(varve_log_append, log_, &record, std::size_t{1}, 1, nullptr);
+    return call_wal(varve_wal_append, log_, text.data(), text.size(), VARVE_WAL_ANY_NUMBER,
+                    nullptr);
   }
   Result<void> upkeep() override {
-    varve_position end{};
-    VARVE_TRY(call_c(varve_log_end, log_, &end));
-    return call_c(varve_log_drop_before, log_, varve_position{end.generation, 0}, nullptr);
+    std::uint64_t first = 0;
+    VARVE_TRY(call_wal(varve_wal_numbers, log_, &first, nullptr));
+    return call_wal(varve_wal_drop_before, log_, first);
   }
-  Result<void> close() override { return call_c(varve_log_close, std::exchange(log_, nullptr)); }
+  Result<void> close() override { return call_wal(varve_wal_close, std::exchange(log_, nullptr)); }
   bool is_open() const override { return log_ != nullptr; }
 
  private:
-  varve_log* log_ = nullptr;
+  varve_wal* log_ = nullptr;
 };
 
 class OfCJobStore final : public AnyWriter {

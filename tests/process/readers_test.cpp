@@ -12,6 +12,7 @@
 #include "varve/arrow.hpp"
 #include "varve/jss_plan.hpp"
 #include "varve/kladde_document.hpp"
+#include "varve/log.h"
 
 namespace varve::test {
 namespace {
@@ -127,12 +128,14 @@ Reading open_c_table_reading(const std::string& path) {
 }
 
 Reading open_c_log_reading(const std::string& path) {
-  varve_log_reader* opened = nullptr;
-  EXPECT_EQ(varve_log_reader_open(path.c_str(), &opened, nullptr), VARVE_OK);
-  return [log = std::shared_ptr<varve_log_reader>(opened, varve_log_reader_close)] {
-    varve_bytes payload{};
-    EXPECT_EQ(varve_log_reader_read_number(log.get(), 1, 0, &payload, nullptr), VARVE_OK);
-    return std::string(static_cast<const char*>(payload.data), payload.size);
+  varve_wal_reader* opened = nullptr;
+  EXPECT_EQ(varve_wal_reader_open(path.c_str(), &opened, nullptr), VARVE_WAL_OK);
+  return [log = std::shared_ptr<varve_wal_reader>(opened, varve_wal_reader_close)] {
+    const varve_wal_record* record = nullptr;
+    std::size_t count = 0;
+    EXPECT_EQ(varve_wal_reader_read_batch(log.get(), 1, 1, 0, &record, &count, nullptr),
+              VARVE_WAL_OK);
+    return count == 1 ? std::string(static_cast<const char*>(record->data), record->size) : "";
   };
 }
 
@@ -193,7 +196,7 @@ std::vector<ReaderKind> reader_kinds() {
       {"varve_store", "jss_Appender",
        [](const std::string& path) { return open_c_store_reading(path, {}); }},
       {"varve_store_table", "jss_Appender", open_c_table_reading},
-      {"varve_log_reader", "Journal", open_c_log_reading},
+      {"varve_wal_reader", "Journal", open_c_log_reading},
       {"kladde_Store", "kladde_Store", open_snapshot_reading},
       {"Document", "Document", open_document_reading}};
   for (const std::string& name : k_format_names) {

@@ -420,7 +420,7 @@ std::vector<WriterKind> writer_kinds() {
       OfNumberedJournal::stored_but_truncated;
   add_like("JobStore", "JobStore_listening", open_writer<OfJobServer>, true).has_thread = true;
   add_like("jss_Appender", "varve_writer", open_c_writer, false);
-  add_like("Journal", "varve_log", open_c_log, false);
+  add_like("Log", "varve_wal", open_c_log, false);
   add_like("JobStore", "varve_job_store", open_c_job_store, true);
   return kinds;
 }

@@ -213,7 +213,7 @@ class Products(unittest.TestCase):
         self.assertEqual(len(list(self.work.glob("*.2/CURRENT"))), 2)
         before = contents(self.work)
         calls = {
-            "log": ["open_log", "Log.open_or_create", "Log"],
+            "log": ["open_log"],
             "queue": ["JobStore.open_or_create", "JobStore"],
         }
         for own, names in calls.items():
@@ -233,7 +233,7 @@ class Products(unittest.TestCase):
     def test_the_python_module_names_the_product_to_add(self):
         self.make_stores()
         calls = {
-            "log": ["open_log('new')", "Log('log')", "LogReader('log')", "Consumer('log', 'a')"],
+            "log": ["open_log('new')", "LogReader('log')", "Consumer('log', 'a')"],
             "documents": [],
             "queue": ["JobStore('queue')"],
             "feed": [],

@@ -54,7 +54,7 @@ class Interpreter(unittest.TestCase):
             with self.subTest(f"{function.__module__}.{function.__qualname__}"):
                 inspect.signature(function)
         with self.assertRaises(TypeError):
-            unittest.mock.create_autospec(varve.Log)("path", no_such_option=1)
+            unittest.mock.create_autospec(varve.LogReader)("path", no_such_option=1)
 
     def test_a_local_queue_needs_neither_ssl_nor_pydantic(self):
         done = python("""

@@ -19,11 +19,15 @@ def text_of(number):
     return f"invoice {number} für Zoë"
 
 
+def short_log(path, segment_bytes):
+    return varve.NumberedLog(varve._varve.NumberedLog(bytes(path), segment_bytes))
+
+
 def make_outbox():
     path = scratch() / "outbox"
-    with varve.Log.open_or_create(path, standalone=True, segment_bytes=4096) as log:
-        log.append_numbered([text_of(n).encode() for n in range(END)])
-        log.drop_before_number(FIRST)
+    with short_log(path, segment_bytes=4096) as log:
+        log.append_batch([text_of(n).encode() for n in range(END)])
+        log.drop_before(FIRST)
     return path
 
 
@@ -62,6 +66,16 @@ class Program(unittest.TestCase):
         run("init", "--format", "arena", "--bare", copy)
         run("append", copy, text=lines)
         self.assertEqual(varve.open(copy).get_bytes(number=2), text_of(302).encode())
+
+    def test_only_a_log_is_printed_with_numbers_by_default(self):
+        for words in ["cat"], ["cat", "--numbers"], ["follow", "--idle-exit=0"]:
+            self.assertEqual(shown(printed(*words, OUTBOX, "--payload", "text")),
+                             expected(range(FIRST, END)))
+        self.assertNotIn("number", printed("export", OUTBOX, "--to", "jsonl")[0])
+        run("init", "--format", "arena", warm := scratch() / "warm")
+        run("append", warm, text='{"payload":{"mutations":[{"Delete":{"id":"v"}}]}}')
+        self.assertNotIn("number", printed("cat", warm)[0])
+        self.assertEqual(printed("cat", "--numbers", warm)[0]["number"], 0)
 
     def test_exports_have_the_number_only_on_request(self):
         def table(*options):
@@ -176,8 +190,8 @@ class Python(unittest.TestCase):
         def costs(records):
             path = scratch() / "log"
             chance = random.Random(1)
-            with varve.Log.open_or_create(path, standalone=True, segment_bytes=200_000) as log:
-                log.append_numbered([chance.randbytes(5000) for _ in range(records)])
+            with short_log(path, segment_bytes=200_000) as log:
+                log.append_batch([chance.randbytes(5000) for _ in range(records)])
             store, n = varve.open(path), records // 2 + 3
             lookups = [lambda: [store.get(number=n)], lambda: list(store.log(number=n))]
             for engine in ENGINES:

@@ -47,11 +47,6 @@ class OpenLog(WithLog):
         (self.path / "CURRENT").unlink()
         self.assertRaisesRegex(varve.Error, "CURRENT is missing", varve.open_log, self.path)
 
-    def test_a_reader_names_its_calls_for_numbers(self):
-        with varve.LogReader(self.path) as reader:
-            self.assertRaisesRegex(TypeError, "read_number", reader.read, 1)
-            self.assertRaisesRegex(TypeError, "numbered_records", list, reader.records(1))
-
     def test_a_replay_does_not_mix_two_histories(self):
         with varve.open_log(self.path) as log:
             log.append_batch([b"o" * (1 << 20)] * 5)
@@ -150,8 +145,9 @@ class OpenLog(WithLog):
 
     def test_an_existing_log_keeps_its_settings(self):
         plain = self.path.with_suffix(".plain")
-        varve.Log.open_or_create(plain).close()
-        varve.open_log(plain).close()
+        varve.create(plain, "arena", bare=True)
+        with self.assertWarnsRegex(UserWarning, "is not standalone"):
+            varve.open_log(plain).close()
         self.assertFalse((plain / "varve-standalone").exists())
 
 

@@ -48,12 +48,11 @@ class Writers(ProcessTest):
     def writers(self):
         """For each class: how to open it, and its calls, of which the first adds a record."""
         varve.JobStore("jobs", create=True).close()
-        varve.create("log", "arena", bare=True)
         varve.create("events", "jss")
         return [
             (lambda: varve.JobStore("jobs"),
              [lambda w: w.insert("mail"), lambda w: w.start_next(), lambda w: w.counts()]),
-            (lambda: varve.Log("log"), [lambda w: w.append(b"x"), lambda w: w.end()]),
+            (lambda: varve.open_log("log"), [lambda w: w.append(b"x"), lambda w: w.numbers()]),
             (lambda: varve.writer("events"), [lambda w: w.append(EVENT), lambda w: w.sync()]),
         ]
 
@@ -113,14 +112,13 @@ class Readers(ProcessTest):
         self.assertFalse((self.scratch / "jobs.sock").exists())
 
     def test_a_child_uses_a_log_reader_in_which_a_thread_waits(self):
-        varve.create("log", "arena", bare=True)
-        with varve.Log("log") as log, varve.LogReader("log") as reader:
+        with varve.open_log("log") as log, varve.LogReader("log") as reader:
             first = log.append(b"first")
-            waiter = threading.Thread(target=next, args=(reader.records(log.end(), wait=None),))
+            waiter = threading.Thread(target=reader.read_number, args=(first + 1, None))
             waiter.start()
 
             def child():
-                self.assertEqual(reader.read(first).payload, b"first")
+                self.assertEqual(reader.read_number(first).payload, b"first")
                 reader.close()
 
             statuses = [in_child(child) for _ in range(5)]
@@ -291,11 +289,11 @@ class Interrupts(StallingServer):
 DAEMONS = """
     import threading, time, varve
     queue = varve.JobStore("jobs", create=True)
-    varve.create("log", "arena", bare=True)
-    log = varve.Log("log")
+    log = varve.open_log("log")
     log.append(b"first")
     calls = [lambda: queue.start_next("idle", wait=None), lambda: queue.insert("mail"),
-             lambda: log.append(b"x"), lambda: list(varve.LogReader("log").records(wait=None)),
+             lambda: log.append(b"x"),
+             lambda: list(varve.LogReader("log").numbered_records(wait=None)),
              lambda: varve.open("log").verify(), lambda: list(varve.open("jobs").state())]
     def repeat(call):
         while True:

@@ -397,37 +397,42 @@ class WriteAheadLog(unittest.TestCase):
         scratch = tempfile.TemporaryDirectory()
         self.addCleanup(scratch.cleanup)
         self.path = pathlib.Path(scratch.name, "log")
-        varve.create(self.path, "arena", bare=True)
 
-    def test_positions_name_records_until_a_drop(self):
-        with varve.Log(self.path) as log, varve.LogReader(self.path) as reader:
-            first, second = log.append_all([b"\0\xff", bytearray(b"two")], sync=False)
-            self.assertEqual(reader.read(first), (first, second, b"\0\xff"))
-            self.assertEqual(list(reader.records(second)), [(second, log.end(), b"two")])
-            self.assertEqual(log.drop_before(second), reader.first())
-            self.assertEqual([record.payload for record in reader.records()], [b"two"])
+    def test_a_position_names_a_record_until_its_generation_is_replaced(self):
+        with varve.open_log(self.path) as log, varve.LogReader(self.path, durable=True) as reader:
+            log.append_batch([b"\0\xff", bytearray(b"two"), b"three"])
+            first, second, _ = reader.numbered_records()
+            self.assertEqual((first.payload, second.payload), (b"\0\xff", b"two"))
+
+            def numbers_from_second():
+                start = {"from": str(second.position)}
+                return [row["number"] for row in varve.open(self.path).log(columns=["number"],
+                                                                           **start)]
+
+            self.assertEqual(numbers_from_second(), [1, 2])
+            log.truncate_from(2)
             with self.assertRaises(varve.Error) as caught:
-                reader.read(first)
+                numbers_from_second()
             self.assertEqual(caught.exception.reason, "stale-position")
 
     def test_numbers_survive_drops_and_a_truncation_reuses_them(self):
         path = f"{self.path}-new"
-        with varve.Log.open_or_create(path) as log:
-            self.assertEqual(log.append_numbered([b"a", b"b", b"c", b"d"]), range(4))
-        with varve.Log.open_or_create(path) as log, varve.LogReader(path) as reader:
+        with varve.open_log(path) as log:
+            self.assertEqual(log.append_batch([b"a", b"b", b"c", b"d"]), range(4))
+        with varve.open_log(path) as log, varve.LogReader(path) as reader:
             records = reader.numbered_records()
             self.assertEqual(next(records).payload, b"a")
-            log.drop_before_number(1)
+            log.drop_before(1)
             self.assertEqual([(one.number, one.payload) for one in records],
                              [(1, b"b"), (2, b"c"), (3, b"d")])
-            log.truncate_after(1)
+            log.truncate_from(2)
             self.assertEqual((log.numbers(), reader.first_number()), (range(1, 2), 1))
             for number, reason in ((4, "truncated"), (3, "number-ahead"), (0, "number-dropped")):
                 with self.assertRaises(varve.Error) as caught:
                     reader.read_number(number)
                 self.assertEqual(caught.exception.reason, reason)
             self.assertIsNone(reader.read_number(2, wait=0.01))
-            self.assertRaisesRegex(ValueError, "record number", log.truncate_after, -1)
+            self.assertRaisesRegex(ValueError, "record number", log.truncate_from, -1)
         varve.backup(path, f"{path}-backup")
         with varve.LogReader(f"{path}-backup") as reader:
             self.assertEqual(reader.read_number(1).payload, b"b")
@@ -435,48 +440,50 @@ class WriteAheadLog(unittest.TestCase):
     def test_a_log_restarts_after_a_power_cut_and_at_a_number(self):
         for by_recover in (False, True):
             path = f"{self.path}-{by_recover}"
-            with varve.Log.open_or_create(path) as log:
-                log.append_numbered([b"a", os.urandom(9000), b"c"])
+            varve.create(path, "arena", bare=True)
+            with varve.open_log(path) as log:
+                log.append_batch([b"a", os.urandom(9000), b"c"])
             with open(f"{path}/seg_0.bin", "r+b") as segment:
                 os.pwrite(segment.fileno(), bytes(4096), 4096)
-            self.assertRaises(varve.Error, varve.Log, path)
+            self.assertRaises(varve.Error, varve.open_log, path)
             if by_recover:
                 varve.recover(path, keep_valid_prefix=True)
-            with varve.Log(path, keep_valid_prefix=not by_recover, segment_bytes=1) as log:
-                self.assertEqual(log.append_numbered([b"b"]), range(1, 2))
+            else:
+                pathlib.Path(path, "varve-standalone").touch()
+            with varve.NumberedLog(varve._varve.NumberedLog(path.encode(), segment_bytes=1)) as log:
+                self.assertEqual(log.append_batch([b"b"]), range(1, 2))
                 self.assertIn("seg_1.bin", os.listdir(path))
                 log.restart_at(70)
-                self.assertEqual(log.append_numbered([b"d"]), range(70, 71))
+                self.assertEqual(log.append_batch([b"d"]), range(70, 71))
 
     def test_a_consumer_starts_at_the_end_retries_its_batch_and_is_removed(self):
         path = f"{self.path}-outbox"
-        with varve.Log.open_or_create(path, standalone=True) as log:
-            log.append_numbered([b"old"])
+        with varve.open_log(path) as log:
+            log.append_batch([b"old"])
             self.assertRaises(ValueError, varve.Consumer, path, "late", start="last")
             varve.Consumer(path, "late", start="end").close()
             messages = [os.urandom(20_000) for _ in range(30)]
-            log.append_numbered(messages)
+            log.append_batch(messages)
             with varve.Consumer(path, "late", start="end") as late:
                 for _ in range(2):
                     self.assertEqual([one.payload for one in late.read_batch(100)], messages)
-                    log.append_numbered([b"new"])
+                    log.append_batch([b"new"])
                 self.assertRaises(varve.Error, varve.recover, path, remove_consumer="late")
             varve.recover(path, remove_consumer="late")
             self.assertEqual(os.listdir(f"{path}/consumers"), [])
 
     def test_a_consumer_keeps_its_place_and_names_the_command_that_frees_it(self):
         path = f"{self.path}-outbox"
-        varve.Log.open_or_create(path, standalone=True).close()
-        with varve.Log(path) as log, varve.Consumer(path, "mailer") as mailer:
-            threading.Timer(0.05, log.append_numbered, [[b"a", b"b", b"c"]]).start()
+        with varve.open_log(path) as log, varve.Consumer(path, "mailer") as mailer:
+            threading.Timer(0.05, log.append_batch, [[b"a", b"b", b"c"]]).start()
             self.assertEqual(mailer.read_batch(2, wait=None)[0][::2], (0, b"a"))
             mailer.commit(0)
             self.assertEqual((mailer.place(), mailer.skip_damage()), (1, range(1, 1)))
             self.assertEqual((log.drop_consumed(), log.numbers()), (1, range(1, 3)))
-            log.drop_before_number(2)
+            log.drop_before(2)
             self.assertRaisesRegex(varve.Error, "--rewind-consumer=mailer", mailer.read_batch)
-            with self.assertWarnsRegex(UserWarning, "--rewind-consumer=mailer"):
-                self.assertEqual(log.drop_consumed(), 0)
+            self.assertRaisesRegex(varve.Error, "--rewind-consumer=mailer", log.drop_consumed)
+            self.assertEqual(log.numbers(), range(2, 3))
             varve.recover(path, rewind_consumer="mailer")
             self.assertEqual([one.payload for one in mailer.read_batch()], [b"c"])
             mailer.commit()
@@ -489,14 +496,14 @@ class WriteAheadLog(unittest.TestCase):
     def test_a_key_file_is_passed_on(self):
         store = f"{self.path}-plain"
         varve.create(store, "arena")
-        for opener in (varve.Log, varve.LogReader):
+        for opener in (varve.writer, varve.LogReader):
             with self.assertRaises(varve.Error) as caught:
                 opener(store, key_file="master.key")
             self.assertEqual(caught.exception.reason, "key-file")
 
     def test_iteration_waits_for_a_new_record(self):
-        with varve.Log(self.path) as log, varve.LogReader(self.path) as reader:
-            records = reader.records(log.end(), wait=None)
+        with varve.open_log(self.path) as log, varve.LogReader(self.path) as reader:
+            records = reader.numbered_records(log.numbers().stop, wait=None)
             later = threading.Timer(0.05, log.append, [b"late"])
             later.start()
             self.assertEqual(next(records).payload, b"late")

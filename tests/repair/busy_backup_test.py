@@ -12,6 +12,7 @@ import unittest
 
 import varve
 from repair_user import RepairTest
+from short_logs import create_not_standalone
 from stores import FULL, INIT, text_of
 
 RUNS = 300 if FULL else 20
@@ -81,11 +82,11 @@ class BusyBackups(RepairTest):
 
     def test_a_log_that_drops_its_records(self):
         store = self.work / "log"
-        with varve.Log.open_or_create(store, segment_bytes=1 << 16, lazy_drop=True) as log:
+        with create_not_standalone(store, segment_bytes=1 << 16) as log:
             def write(number):
                 log.append(text_of(number).encode())
                 if number % 200 == 199:
-                    log.drop_before_number(number - 100)
+                    log.drop_before(number - 100)
             self.back_up_often(store, write)
         self.assert_damage_is_reported(store)
 

@@ -10,6 +10,7 @@ import subprocess
 from pathlib import Path
 
 import varve
+from short_logs import open_short
 from stores import PRIVILEGED, SMALL, StoreTest, main
 
 STORE_KB = 10_000 if SMALL else 100_000
@@ -104,10 +105,11 @@ class ClonedBackups(StoreTest):
 
     def test_a_log_keeps_its_holes(self):
         store = self.work / "log"
-        with varve.Log.open_or_create(store, segment_bytes=1 << 20) as log:
-            log.append_numbered([self.chance.randbytes(1000) for _ in range(900)])
+        varve.create(store, "arena", bare=True, format_version=3)
+        with open_short(store, segment_bytes=1 << 20) as log:
+            log.append_batch([self.chance.randbytes(1000) for _ in range(900)])
             self.back_up(store)
-            log.drop_before_number(899)
+            log.drop_before(899)
             made, _ = self.back_up(store)
         self.assertLess(sum(file.stat().st_blocks for file in made.rglob("*.bin")) * SECTOR_BYTES,
                         100_000)

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import varve
 from queue_backup_test import VARVE, QueueTest, job_id, segments
+from short_logs import open_short
 
 PAGE = 4096
 
@@ -30,14 +31,14 @@ class Consumers(QueueTest):
 
     def outbox(self, payloads, places, dropped=0):
         shutil.rmtree("outbox", ignore_errors=True)
-        with varve.Log.open_or_create("outbox", standalone=True, segment_bytes=4000) as log:
-            log.append_numbered(payloads)
+        with open_short("outbox", segment_bytes=4000) as log:
+            log.append_batch(payloads)
             for place in places:
                 with varve.Consumer("outbox", str(place)) as consumer:
                     if place:
                         self.assertEqual(len(consumer.read_batch(limit=place)), place)
                         consumer.commit()
-            log.drop_before_number(dropped)
+            log.drop_before(dropped)
 
     def find(self, payload):
         """Returns the file and offset of the frame."""

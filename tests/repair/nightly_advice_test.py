@@ -87,7 +87,7 @@ class Advice(Routine):
             return json.loads(said)["detail"]["fill"]["restore"]["from"]
         nights = [self.night().name for _ in range(3)]
         self.log.restart_at(0)
-        self.log.append_numbered([b"first" * 50, b"second"])
+        self.log.append_batch([b"first" * 50, b"second"])
         self.log.close()
         rot(next(Path("wal").glob("gen-*/seg_0.bin")), 20)
         os.rename("b", "old.unverified")
@@ -101,8 +101,8 @@ class Advice(Routine):
 
     def test_no_restore_of_dropped_records_is_advised(self) -> None:
         self.night()
-        numbers = self.log.append_numbered([b"dropped", b"first" * 50, b"second"])
-        self.log.drop_before_number(numbers[1])
+        numbers = self.log.append_batch([b"dropped", b"first" * 50, b"second"])
+        self.log.drop_before(numbers[1])
         self.log.close()
         rot(next(Path("wal").glob("gen-*/seg_0.bin")), 20)
         said = self.varve("salvage", "wal", "--fill-from", "b", "--json", code=2)

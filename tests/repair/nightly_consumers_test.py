@@ -89,7 +89,7 @@ class Consumers(Routine):
         self.take("audit", 10)
         backup = self.night()
         shutil.rmtree("wal/consumers")
-        self.log.drop_before_number(30)
+        self.log.drop_before(30)
         self.assertRegex(self.register_again(), f"records 10 to 29, so keep .*{backup.name}")
         self.assertEqual(self.places(), {"audit": 30})
 
@@ -178,18 +178,18 @@ class Consumers(Routine):
         self.assertEqual(varve.repair("wal", "b")["outcome"], "healthy")
 
     def test_a_log_that_was_emptied_and_created_again_gets_its_start_and_consumers_back(self):
-        self.log.drop_before_number(3)
+        self.log.drop_before(3)
         varve.Consumer("wal", "mailer").close()
         self.night()
         self.log.close()
         subprocess.run(["find", "wal", "-mindepth", "1", "-delete"], check=True)
-        varve.Log.open_or_create("wal", segment_bytes=10200).close()
+        varve.open_log("wal").close()
         self.varve("repair", "wal", "--backups", "b", "--yes", "--discard-newer", code=1)
         self.assertEqual(self.numbers("cat", "wal"), list(range(3, 55)))
         self.assertTrue(Path("wal/consumers/mailer.place").exists())
 
     def test_a_rewind_counts_what_it_repeats(self):
-        self.log.drop_before_number(5)
+        self.log.drop_before(5)
         os.mkdir("wal/consumers")
         Path("wal/consumers/c.registered").touch()
         self.assertIn("up to 50 records", self.varve("recover", "--rewind-consumer=c", "wal"))

@@ -8,17 +8,18 @@ from pathlib import Path
 
 import varve
 from routine import FULL, Routine, rot
+from short_logs import open_short
 
 
 class LazyDrops(Routine):
     def zeroed(self, name, first, offset, length):
         with self.filled(name) as log:
-            log.drop_before_number(first)
+            log.drop_before(first)
         with next(Path(name).rglob("seg_0.bin")).open("r+b") as file:
             os.pwrite(file.fileno(), bytes(length), offset)
 
     def test_the_count_of_a_lost_end_omits_the_dropped_records(self):
-        self.log.drop_before_number(52)
+        self.log.drop_before(52)
         self.night()
         self.log.close()
         os.truncate(max(Path("wal").rglob("seg_*")), 500)
@@ -39,7 +40,7 @@ class LazyDrops(Routine):
             self.assertEqual(len(self.numbers("cat", name)), 55 - first - lost)
 
     def test_a_repair_offers_the_backups_note_of_a_drop(self):
-        self.log.drop_before_number(3)
+        self.log.drop_before(3)
         self.night()
         self.log.close()
         Path("wal/first_record").unlink()
@@ -50,9 +51,9 @@ class LazyDrops(Routine):
 
     def test_a_consumer_continues_across_lazy_drops(self):
         follow = ("follow", "wal", "--durable", "--cursor-file", "cursor", "--limit", 4)
-        with varve.LogReader("wal", durable=True) as reader:
+        with varve.LogReader("wal") as reader:
             for first in range(0, 20, 4):
-                self.log.drop_before_number(first - 1 if first % 8 else first)
+                self.log.drop_before(first - 1 if first % 8 else first)
                 self.assertEqual(self.numbers(*follow), list(range(first, first + 4)))
                 self.assertEqual([record.payload for record in reader.read_batch(first, 2)],
                                  [random.Random(first + n).randbytes(1000) for n in range(2)])
@@ -60,11 +61,11 @@ class LazyDrops(Routine):
     def test_a_lazy_drop_leaves_the_store_of_an_engine_alone(self):
         self.varve("init", "--format", "arena", "warm")
         with self.assertRaises(varve.Error) as caught:
-            varve.Log("warm", lazy_drop=True)
+            varve.open_log("warm")
         self.assertEqual(caught.exception.reason, "not-bare")
 
     def test_a_repair_keeps_the_numbers_if_only_dropped_records_are_lost(self):
-        self.log.drop_before_number(52)
+        self.log.drop_before(52)
         self.log.close()
         for offset, keeps in ((100, True), (3300, False)):
             rot(next(Path("wal").rglob("seg_0.bin")), offset)
@@ -75,8 +76,8 @@ class LazyDrops(Routine):
         for first, offset, length in (53, 0, 16), (53, 1016, 2032), (43, 1016, 16), (55, 0, 4096):
             name, live = f"zeroed-{first}-{offset}", list(range(first, 56))
             self.zeroed(name, first, offset, length)
-            with varve.Log(name, lazy_drop=True) as log:
-                self.assertEqual(list(log.append_numbered([b"new"])), [55])
+            with open_short(name, lazy_drop=True) as log:
+                self.assertEqual(list(log.append_batch([b"new"])), [55])
             self.assertEqual(self.numbers("cat", name), live)
             self.assertEqual(int(json.loads(self.varve("info", name, "--json"))["records"]),
                              len(live))
@@ -108,18 +109,19 @@ class LazyDrops(Routine):
         self.assertIn("committed-end-ahead", self.varve("verify", "short", code=1))
         self.varve("backup", "short", "--into", "b", code=2)
         with self.assertWarnsRegex(UserWarning, "durable records were lost"):
-            varve.Log("short", lazy_drop=True).close()
+            varve.open_log("short").close()
         self.assertNotIn("first-record", self.varve("verify", "short", "--json"))
 
     def test_the_loss_of_a_lazy_drop_is_reported_until_it_is_repeated(self):
         for number, harm in (3, Path.unlink), (25, lambda path: path.write_bytes(bytes(544))):
-            self.log.drop_before_number(number)
+            self.log.drop_before(number)
             self.log.close()
             harm(Path("wal/first_record"))
             self.assertIn("first-record-lost", self.varve("verify", "wal", "--json"))
             with self.assertWarnsRegex(UserWarning, f"starts at record {number // 10 * 10} again"):
-                self.log = varve.Log("wal", lazy_drop=True)
-            self.log.drop_before_number(number)
+                varve.open_log("wal").close()
+            self.log = open_short("wal", lazy_drop=True)
+            self.log.drop_before(number)
             self.assertNotIn("first-record", self.varve("verify", "wal", "--json"))
 
 

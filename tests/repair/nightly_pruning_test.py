@@ -7,8 +7,8 @@ import subprocess
 import unittest
 from pathlib import Path
 
-import varve
 from routine import FULL, VARVE, Routine, rot
+from short_logs import create_not_standalone, open_short
 
 
 class Pruning(Routine):
@@ -29,7 +29,7 @@ class Pruning(Routine):
         self.varve("backup", "wal", "-o", "b/by-hand")
         foreign = self.night(store="other/wal")
         used, old, recent = (self.night() for _ in range(3))
-        with varve.Log(used) as log:
+        with open_short(used) as log:
             log.append(b"only here")
         self.night("--keep-last", 1, "--dry-run")
         self.assertTrue(old.exists())
@@ -82,8 +82,8 @@ class Pruning(Routine):
             with self.filled(name) as log:
                 good = self.night(store=name)
                 for number in cuts:
-                    log.append_numbered([b"later"] * 5)
-                    log.truncate_after(number)
+                    log.append_batch([b"later"] * 5)
+                    log.truncate_from(number + 1)
             max(Path(name).rglob("seg_*")).unlink()
             subprocess.run([VARVE, "recover", name], capture_output=True, check=False)
             self.night("--keep-last", 1, store=name)
@@ -92,14 +92,14 @@ class Pruning(Routine):
     def test_a_kept_backup_outlasts_the_drop_that_hides_the_loss(self):
         self.log.close()
         old = self.night()
-        with varve.Log("wal") as log:
+        with open_short("wal") as log:
             log.append(b"only in the last backup")
         good = self.night()
         self.varve("restore", old, "-o", "wal", "--replace")
         shutil.rmtree(next(Path().glob("wal.before-restore-*")))
         for _ in range(2):
-            with varve.Log("wal") as log:
-                log.drop_before_number(log.append_numbered([b"a", b"b", b"c"])[-1])
+            with open_short("wal") as log:
+                log.drop_before(log.append_batch([b"a", b"b", b"c"])[-1])
             self.night("--keep-last", 1)
         self.assertEqual((old.exists(), good.exists(), len(os.listdir("b"))), (False, True, 2))
         said = self.varve("restore", "b", "--latest", "-o", "new", "--json")
@@ -116,7 +116,7 @@ class Pruning(Routine):
         self.assertFalse(good.exists())
 
     def test_records_that_were_removed_on_purpose_keep_no_backup(self):
-        for change, number in ((self.log.truncate_after, 52), (self.log.drop_before_number, 54),
+        for change, number in ((self.log.truncate_from, 53), (self.log.drop_before, 54),
                                (self.log.restart_at, 3), (self.log.restart_at, 900)):
             before = self.night()
             change(number)
@@ -130,8 +130,8 @@ class Pruning(Routine):
     def test_a_log_that_lost_durable_records_prunes_nothing_and_says_so(self):
         for size, live in (2032, False), (2500, False), (2032, True), (2500, True):
             name = f"cut-{size}-{live}"
-            with varve.Log.open_or_create(name, keep_valid_prefix=True, without_holes=True) as log:
-                log.append_numbered(random.Random(n).randbytes(1000) for n in range(5))
+            with create_not_standalone(name, notes_durable_end=True) as log:
+                log.append_batch(random.Random(n).randbytes(1000) for n in range(5))
                 good = self.night(store=name)
                 os.truncate(f"{name}/seg_0.bin", size)
                 if not live:

@@ -16,7 +16,7 @@ class Copies(Routine):
             return [path.stat().st_nlink for path in sorted(backup.rglob("seg_*"))]
         rot(self.night() / "wal/seg_2.bin")
         self.assertEqual(links(self.night()), [2, 2, 1, 2, 2, 1])
-        self.log.drop_before_number(23)
+        self.log.drop_before(23)
         last = self.night()
         self.assertEqual(links(last), [2, 3, 3, 1])
         self.varve("restore", last, "-o", "back")
@@ -28,9 +28,9 @@ class Copies(Routine):
     def test_a_writer_names_an_interrupted_replacement(self):
         Path("volume/varve-repair").mkdir(parents=True)
         Path("volume/varve-repair/plan").touch()
-        for writer in (varve.Log, varve.JobStore):
+        for open_writer in (varve.open_log, varve.JobStore.open_or_create):
             with self.assertRaisesRegex(varve.Error, "has not finished"):
-                writer.open_or_create("volume")
+                open_writer("volume")
 
     def test_the_latest_backup_of_another_store_replaces_nothing(self):
         self.night()

@@ -2,8 +2,8 @@
 // `repair` reports what a clean store lacks of its backup, even if that may be intended.
 #include <gmock/gmock.h>
 
+#include "arena/log/consumer.hpp"
 #include "tests/backup/backed_up_store.hpp"
-#include "varve/arena_consumer.hpp"
 #include "varve/repair.hpp"
 
 namespace varve::test {

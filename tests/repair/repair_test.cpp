@@ -4,11 +4,11 @@
 
 #include <gtest/gtest.h>
 
+#include "arena/log/consumer.hpp"
 #include "arena/log/consumer_file.hpp"
 #include "tests/backup/backed_up_store.hpp"
 #include "tests/exhaustive/every_call.hpp"
 #include "tests/repair/fill_stores.hpp"
-#include "varve/arena_consumer.hpp"
 
 namespace varve::test {
 namespace {

@@ -9,7 +9,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-import varve
+from short_logs import create_not_standalone
 
 runpy.run_path(str(Path(__file__).resolve().parents[1] / "in_memory.py"))
 
@@ -35,10 +35,9 @@ class Routine(unittest.TestCase):
         self.log = self.filled("wal")
 
     def filled(self, path):
-        log = varve.Log.open_or_create(path, segment_bytes=10200, lazy_drop=True,
-                                       without_holes=True)
+        log = create_not_standalone(path, segment_bytes=10200)
         self.addCleanup(log.close)
-        log.append_numbered(random.Random(n).randbytes(1000) for n in range(55))
+        log.append_batch(random.Random(n).randbytes(1000) for n in range(55))
         return log
 
     def varve(self, *words, code=0, given=None):

@@ -6,21 +6,18 @@
 #include <tuple>
 #include <utility>
 
+#include "arena/log/consumer.hpp"
 #include "arena/log/plain_log.hpp"
-#include "arena/write/journal.hpp"
 #include "base/bytes.hpp"
 #include "bindings/python/requests.hpp"
 #include "io/per_process.hpp"
 #include "store/backup/backup_directory.hpp"
-#include "varve/arena_consumer.hpp"
 #include "varve/log.hpp"
 
 namespace varve::python {
 
-using PositionPair = std::pair<std::uint64_t, std::uint64_t>;
-
-inline PositionPair pair_of(arena::Position position) {
-  return {position.generation, position.offset};
+inline auto pair_of(arena::Position position) {
+  return std::pair(position.generation, position.offset);
 }
 
 inline auto bounds_of(arena::RecordNumbers numbers) {
@@ -39,19 +36,6 @@ struct pybind11::detail::type_caster<varve::arena::RecordNumbers>
 namespace varve::python {
 
 namespace {
-
-std::vector<base::ByteSpan> payloads_of(const std::vector<std::string>& records) {
-  std::vector<base::ByteSpan> payloads;
-  payloads.reserve(records.size());
-  for (const std::string& record : records) {
-    payloads.push_back(base::as_bytes(record));
-  }
-  return payloads;
-}
-
-arena::Durability durability_of(bool sync) {
-  return sync ? arena::Durability::synced : arena::Durability::written;
-}
 
 // A list of (number, position, payload).
 auto copied_batch(Result<std::span<const arena::NumberedRecord>> batch) {
@@ -73,8 +57,10 @@ struct OpenInProcess {
 // reader, because a thread of the parent may have been waiting in this one.
 class SharedLogReader {
  public:
-  SharedLogReader(const std::string& path, const std::string& key_file, bool durable)
-      : files_(io::posix_file_system().anchored()), path_(path), options_{key_file, durable} {
+  SharedLogReader(const std::string& path, const std::string& key_file)
+      : files_(io::posix_file_system().anchored()),
+        path_(path),
+        options_{.key_file = key_file, .durable = true} {
     use();
   }
 
@@ -130,57 +116,6 @@ class SharedConsumer {
   io::PerProcess<OpenInProcess<arena::Consumer>> open_;
 };
 
-std::unique_ptr<arena::Journal> open_journal(const std::string& path, const std::string& key_file,
-                                             bool create, bool keep_valid_prefix,
-                                             std::optional<std::uint64_t> segment_bytes,
-                                             bool lazy_drop, bool without_holes, bool standalone) {
-  const InHandle away;
-  arena::JournalOptions options;
-  options.key_file = key_file;
-  options.keep_valid_prefix = keep_valid_prefix;
-  options.segment_bytes = segment_bytes;
-  options.lazy_drop = lazy_drop;
-  options.without_holes = without_holes;
-  options.standalone = standalone;
-  const auto open = create ? arena::Journal::open_or_create : arena::Journal::open;
-  io::FileSystem& files = io::posix_file_system();
-  return unwrap(open(files, store::store_path(files, path), options));
-}
-
-void define_journal(py::module_& module) {
-  using arena::Journal;
-  py::class_<Journal> log(module, "Log");
-  log.def(py::init(&open_journal));
-  log.def("warning",
-          [](const Journal& journal) { return RawText{arena::warning_of(journal.opening())}; });
-  auto def = handle_methods(log);
-  def("append_all", [](Journal& journal, const std::vector<std::string>& records, bool sync) {
-    return journal.append_all(payloads_of(records), durability_of(sync));
-  });
-  def("append_numbered", [](Journal& journal, const std::vector<std::string>& records, bool sync) {
-    return journal.append_numbered(payloads_of(records), durability_of(sync));
-  });
-  def("end", [](Journal& journal) {
-    const arena::JournalEnd end = journal.end();
-    if (end.generation.empty() && journal.poisoned()) {
-      unwrap(journal.flush());  // fails with the reason
-    }
-    return end.position;
-  });
-  def("drop_before",
-      [](Journal& journal, PositionPair at) { return journal.drop_before({at.first, at.second}); });
-  def("drop_consumed", [](Journal& journal) {
-    const arena::ConsumedRecords consumed = unwrap(journal.drop_consumed());
-    return std::pair(consumed.dropped, RawText{consumed.obstacle ? consumed.obstacle->text() : ""});
-  });
-  def("sync", &Journal::sync);
-  def("numbers", &Journal::numbers);
-  def("drop_before_number", &Journal::drop_before_number);
-  def("truncate_after", &Journal::truncate_after);
-  def("restart_at", &Journal::restart_at);
-  def("close", &Journal::close);
-}
-
 struct CopiedReplay {
   Log::Impl::Replay replay;
   std::size_t copied_bytes = 0;
@@ -210,13 +145,20 @@ auto copied_records(Log& log, CopiedReplay& pass) {
   return copies;
 }
 
+// Only tests pass the two options: they cannot afford segments of several megabytes.
+Log open_numbered_log(const std::string& path, std::optional<std::uint64_t> segment_bytes,
+                      bool lazy_drop) {
+  const InHandle away;
+  io::FileSystem& files = io::posix_file_system();
+  return unwrap(Log::Impl::open(files, store::store_path(files, path),
+                                {.segment_bytes = segment_bytes, .lazy_drop = lazy_drop}));
+}
+
 void define_numbered_log(py::module_& module) {
   const py::class_<CopiedReplay> replays(module, "Replay");
   py::class_<Log> logs(module, "NumberedLog");
-  logs.def(py::init([](const std::string& path) {
-    const InHandle away;
-    return unwrap(Log::open(store::store_path(io::posix_file_system(), path)));
-  }));
+  logs.def(py::init(&open_numbered_log), py::arg("path"), py::arg("segment_bytes") = py::none(),
+           py::arg("lazy_drop") = false);
   auto def = handle_methods(logs);
   def("warning", [](const Log& log) { return RawText{log.warning()}; });
   def("append_batch",
@@ -247,25 +189,13 @@ void define_numbered_log(py::module_& module) {
 
 void define_log_reader(py::module_& module) {
   py::class_<SharedLogReader> readers(module, "LogReader");
-  readers.def(py::init<const std::string&, const std::string&, bool>(), py::call_guard<InHandle>());
+  readers.def(py::init<const std::string&, const std::string&>(), py::call_guard<InHandle>());
   auto def = handle_methods(readers);
-  // (position, next, payload), or None. Without `wait_ms` the record must be at the position.
-  def("record", [](SharedLogReader& shared, PositionPair at, std::optional<std::uint32_t> wait_ms) {
-    const auto reader = shared.use();
-    const arena::Position position{at.first, at.second};
-    const std::optional<arena::Record> found =
-        wait_ms ? unwrap(reader->next(position, std::chrono::milliseconds(*wait_ms)))
-                : unwrap(reader->read(position));
-    return found ? std::optional(std::tuple(found->position, found->next,
-                                            RawText{std::string(base::as_text(found->payload))}))
-                 : std::nullopt;
-  });
   def("numbered",
       [](SharedLogReader& shared, std::uint64_t number, std::size_t limit, std::uint32_t wait_ms) {
         const auto reader = shared.use();
         return copied_batch(reader->read_batch(number, limit, std::chrono::milliseconds(wait_ms)));
       });
-  def("first", [](SharedLogReader& shared) { return shared.use()->first(); });
   def("first_number", [](SharedLogReader& shared) { return shared.use()->first_number(); });
   def("skip_damage", [](SharedLogReader& shared, std::uint64_t number) {
     return shared.use()->skip_damage(number);
@@ -292,7 +222,6 @@ void define_consumer(py::module_& module) {
 }
 
 void define_log(py::module_& module) {
-  define_journal(module);
   define_numbered_log(module);
   define_log_reader(module);
   define_consumer(module);

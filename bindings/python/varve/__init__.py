@@ -33,15 +33,15 @@ from ._damage import DamageWarning, _warn_caller, advise
 from ._follow import Batch
 from ._job_client import JobClient
 from ._jobs import Job, JobFailure, JobStore, Schedule
-from ._log import Consumer, Log, LogReader, NumberedRecord, Position, Record
+from ._log import Consumer, LogReader, NumberedRecord, Position
 from ._numbered_log import LogRecord, NumberedLog, open_log
 from ._scan import Request, Scan, Source
 from ._sql import SqlResult, extension_path
 from ._varve import Error
 
-__all__ = ["Error", "Log", "LogReader", "Position", "Record", "Scan", "Store", "VerifyReport",
-           "Writer", "backup", "compact", "create", "formats", "open", "recover", "salvage", "seal",
-           "version", "writer"]
+__all__ = ["Error", "LogReader", "Position", "Scan", "Store", "VerifyReport", "Writer", "backup",
+           "compact", "create", "formats", "open", "recover", "salvage", "seal", "version",
+           "writer"]
 __all__ += ["DamageWarning", "Job", "JobClient", "JobStore", "NumberedRecord", "Schedule"]
 __all__ += ["Batch", "Consumer", "JobFailure", "SqlResult", "extension_path", "repair", "restore"]
 __all__ += ["LogRecord", "NumberedLog", "open_log"]
@@ -240,7 +240,7 @@ class Store:
 
     def get(self, key="", payload="json", *, number: int | None = None):
         """One record, job, allocation or document, by its key, as `varve get` prints it. In an
-        arena log, `number` finds a record by the number that `Log.append_numbered` returned."""
+        arena log, `number` finds a record by the number that `NumberedLog.append` returned."""
         return json.loads(self._get(key, payload, number)[0])
 
     def get_bytes(self, key="", *, number: int | None = None):

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from . import _varve
-from ._log import _copies, _number
+from ._log import _number
 
 
 class LogRecord(NamedTuple):
@@ -14,6 +14,14 @@ class LogRecord(NamedTuple):
 
     number: int
     payload: bytes
+
+
+def _copies(payloads: Iterable[bytes]) -> list[bytes]:
+    try:
+        return [bytes(memoryview(payload)) for payload in payloads]
+    except TypeError as error:
+        raise TypeError(f"{error}; a record is bytes, such as text.encode(), and a batch is a "
+                        "list of records") from error
 
 
 class NumberedLog:
@@ -94,7 +102,8 @@ class NumberedLog:
 
 def open_log(path: str | bytes | os.PathLike[str]) -> NumberedLog:
     """Opens a log for writing, and returns a `NumberedLog`. It creates a standalone log if `path`
-    is missing or an empty directory. An existing log is recovered, and keeps its settings."""
+    is missing or an empty directory. An existing log is recovered, and keeps its settings. It
+    warns if records were lost, or if the log is not standalone."""
     native = _varve.NumberedLog(os.fsencode(path))
     if warning := native.warning():
         warnings.warn(os.fsdecode(warning), stacklevel=2)

@@ -2,6 +2,8 @@
 // A Consumer judges its place once, and again whenever the writer has changed its file or the
 // generation. It checks that after each read, so a batch always belongs to the history under which
 // its place will be saved.
+#include "arena/log/consumer.hpp"
+
 #include <algorithm>
 
 #include "arena/codec/generation_name.hpp"
@@ -13,7 +15,6 @@
 #include "base/reasons.hpp"
 #include "engine/files/pinning_view.hpp"
 #include "io/fork.hpp"
-#include "varve/arena_consumer.hpp"
 
 namespace varve::arena {
 

@@ -7,6 +7,8 @@
 #include "arena/log/record_index.hpp"
 #include "arena/read/side_files.hpp"
 #include "arena/write/create.hpp"
+#include "base/format.hpp"
+#include "base/shell_word.hpp"
 #include "detect/other_store.hpp"
 
 namespace varve {
@@ -40,7 +42,7 @@ Result<Log> Log::Impl::open(io::FileSystem& files, const std::string& path,
   if (!map.is_bare()) {
     return fail(ErrorCode::invalid_argument, "not-bare",
                 "this is a store of Warm, not a log; write to it with arena::Journal, or with "
-                "varve.Log in Python",
+                "varve_writer_open in C or varve.writer in Python",
                 path);
   }
   options.without_holes = arena::is_kept_without_holes(map);
@@ -158,7 +160,20 @@ Result<void> Log::truncate_from(std::uint64_t number) { return impl_->core.trunc
 
 Result<void> Log::restart_at(std::uint64_t number) { return impl_->journal->restart_at(number); }
 
-std::string Log::warning() const { return arena::warning_of(impl_->journal->opening()); }
+std::string Log::warning() const {
+  std::string text = arena::warning_of(impl_->journal->opening());
+  if (impl_->core.options.standalone) {
+    return text;
+  }
+  // Opening cannot convert the log itself: without committed_end, a standalone log would take
+  // damage in its last segment for an unfinished batch, and cut it off.
+  const std::string& path = impl_->core.path;
+  return base::format(
+      "{}{}{}: the log is not standalone, so it may be refused after a power failure, and a drop "
+      "copies records; stop its writer, and run `varve verify {} && touch {}`",
+      text, text.empty() ? "" : "\n", path, base::shell_word(path),
+      base::shell_word(path + "/" + std::string(arena::k_standalone_name)));
+}
 
 Result<void> Log::close() { return impl_->journal->close(); }
 

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "arena/log/consumer.hpp"
 #include "arena/write/journal.hpp"
-#include "varve/arena_consumer.hpp"
 #include "varve/log.hpp"
 
 namespace varve {

@@ -4,8 +4,8 @@
 
 #include <format>
 
+#include "arena/log/consumer.hpp"
 #include "tests/life/log/now.hpp"
-#include "varve/arena_consumer.hpp"
 
 namespace varve::test {
 

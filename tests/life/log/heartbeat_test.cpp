@@ -6,11 +6,11 @@
 
 #include <format>
 
+#include "arena/log/consumer.hpp"
 #include "base/text_coding.hpp"
 #include "tests/life/life_plan.hpp"
 #include "tests/life/life_repair.hpp"
 #include "tests/life/log/now.hpp"
-#include "varve/arena_consumer.hpp"
 
 namespace varve::test {
 namespace {

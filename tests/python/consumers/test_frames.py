@@ -338,9 +338,9 @@ class RecordNumbers(ArchiveTest):
     def setUp(self):
         super().setUp()
         self.path = self.scratch / "outbox"
-        with varve.Log.open_or_create(self.path, standalone=True, segment_bytes=4096) as log:
-            log.append_numbered([b"invoice %d" % number for number in range(303)])
-            log.drop_before_number(120)
+        with varve.NumberedLog(varve._varve.NumberedLog(bytes(self.path), 4096)) as log:
+            log.append_batch([b"invoice %d" % number for number in range(303)])
+            log.drop_before(120)
 
     def test_polars_reads_only_the_range_of_its_conditions(self):
         scan, number = varve.open(self.path).log(columns=["number"]), polars.col("number")

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A reader of a bare log whose place the log keeps, by name.
+// A reader of a bare log whose place the log keeps, by name: the inside of varve::Consumer.
 #pragma once
 
 #include <chrono>

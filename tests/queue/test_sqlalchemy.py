@@ -11,7 +11,7 @@ from unittest import mock
 
 from application import Application
 from served import until
-from sqlalchemy import create_engine, event, orm
+from sqlalchemy import create_engine, event, orm, text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
 # isort: split
@@ -85,21 +85,67 @@ class Sessions(Application):
         self.assertEqual(self.stored(), {"outer", "released", "still open"})
         self.assertEqual(handle.info().args, {"to": "outer"})
 
+    def place(self, connection, name, **options):
+        with orm.Session(connection, **options) as session:
+            if "unused" not in name:
+                session.execute(text("select 1"))
+            self.shop.send.using(on_commit=session).enqueue(name)
+            session.commit()
+
+    def test_a_session_that_has_joined_a_transaction_waits_for_its_commit(self):
+        self.serve("--create")
+        with self.engine.connect() as connection:
+            for end in connection.rollback, connection.commit:
+                connection.begin()
+                for name, mode in ("plain", "rollback_only"), ("nested", "create_savepoint"):
+                    self.place(connection, f"{end.__name__} {name}", join_transaction_mode=mode)
+                self.place(connection, f"{end.__name__} unused")
+                with self.assertRaises(KeyError), connection.begin_nested():
+                    with connection.begin_nested():
+                        self.place(connection, "in a failed savepoint")
+                    raise KeyError
+                self.assertEqual(self.stored(), set())
+                end()
+            self.assertEqual(self.stored(), {"commit plain", "commit nested", "commit unused"})
+            connection.begin()
+            self.place(connection, "the commit fails")
+            with mock.patch.object(self.engine.dialect, "do_commit", side_effect=KeyError):
+                self.assertRaises(KeyError, connection.commit)
+            connection.rollback()
+            self.place(connection, "its own transaction")
+        self.assertEqual(len(self.stored()), 4)
+        self.assertIn("its own transaction", self.stored())
+
+    def test_a_joined_session_does_not_wait_for_a_commit_that_never_comes(self):
+        self.serve("--create")
+        with self.engine.connect() as connection, self.shop.app.testing() as queue:
+            connection.begin()
+            self.place(connection, "fixture")
+            self.assertEqual(len(queue.jobs), 1)
+        with self.engine.connect().execution_options(isolation_level="AUTOCOMMIT") as connection:
+            connection.execute(text("select 1"))
+            self.place(connection, "autocommit")
+        self.assertEqual(self.stored(), {"autocommit"})
+
     def test_async_and_scoped_sessions(self):
         async def order():
             engine = create_async_engine("sqlite+aiosqlite://")
             async with AsyncSession(engine) as session, session.begin():
                 await self.shop.send.using(on_commit=session).aenqueue("async")
                 self.assertEqual(self.stored(), set())
+            async with engine.begin() as connection, AsyncSession(connection) as session:
+                await self.shop.send.using(on_commit=session).aenqueue("joined")
+                await session.commit()
+                self.assertEqual(self.stored(), {"async"})
             await engine.dispose()
 
         self.serve("--create")
         asyncio.run(order())
         scoped = orm.scoped_session(orm.sessionmaker(self.engine))
         self.shop.send.using(on_commit=scoped).enqueue("scoped")
-        self.assertEqual(self.stored(), {"async"})
+        self.assertEqual(self.stored(), {"async", "joined"})
         scoped.commit()
-        self.assertEqual(self.stored(), {"async", "scoped"})
+        self.assertEqual(self.stored(), {"async", "joined", "scoped"})
 
     def test_the_jobs_of_a_commit_share_their_requests(self):
         self.serve("--create")

@@ -21,6 +21,7 @@ lazy from ._backlog import Backlog
 _MAX_ARGUMENT_NODES = 99_066  # 99,100, less those of the record around the arguments
 _MAX_NAME_BYTES = 255
 _MAX_WORD_BYTES = 100_000  # Linux passes a program no word of more than 128 KiB
+_IN_ERROR = 3  # libpq's PQTRANS_INERROR
 
 # By id, for as long as a transaction or a Backlog has them.
 _deferred: weakref.WeakValueDictionary[str, DeferredJob] = weakref.WeakValueDictionary()
@@ -41,6 +42,12 @@ def check_value_count(task: str, arguments: Message) -> None:
 def _time_word(ms: int) -> str:
     at = datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=ms)
     return at.isoformat(timespec="milliseconds") + "Z"
+
+
+def is_aborted(driver: Any) -> bool:
+    """Whether the transaction of a connection of psycopg has met an error. PostgreSQL then turns
+    its commit into a rollback, and psycopg does not report that."""
+    return getattr(getattr(driver, "info", None), "transaction_status", None) == _IN_ERROR
 
 
 def explain_absence(job_id: str) -> str | None:
@@ -107,6 +114,10 @@ class DeferredJob:
         if len(arguments) > _MAX_WORD_BYTES:
             return f"printf %s {shlex.quote(arguments)} | {shlex.join([*words, '--args', '-'])}"
         return shlex.join([*words, "--args", arguments])
+
+    def log_abort(self) -> None:
+        log.warning("job %s (%s) is dropped, because PostgreSQL has rolled its transaction back "
+                    "after an error that the program caught", self.id, self._request["task"])
 
     def log_delay(self) -> None:
         """With the command, because a process that is killed logs nothing more."""

@@ -15,7 +15,7 @@ from typing import Any
 from django.db import connections, transaction
 
 from .._backlog import Commit
-from .._commit import DeferredJob
+from .._commit import DeferredJob, is_aborted
 
 _moments = itertools.count()  # orders callbacks and savepoints
 # A caller that asks for a waiting job so often and for so long is waiting for its result.
@@ -80,13 +80,19 @@ def _callbacks(connection: Any) -> Iterator[_Callback]:
     return (entry[1] for entry in connection.run_on_commit if isinstance(entry[1], _Callback))
 
 
-def _follow_savepoints(connection: Any) -> None:
-    """Django keeps callbacks through the rollback of a savepoint that is not an `atomic` block's.
-    From now on, this connection drops the jobs that were enqueued after such a savepoint."""
+def _follow_rollbacks(connection: Any) -> None:
+    """Django keeps callbacks through the rollback of a savepoint that is not an `atomic` block's,
+    and through a commit that PostgreSQL turns into a rollback. From now on, this connection drops
+    the jobs that either undoes."""
     if "savepoint_rollback" in vars(connection):
         return
-    create, roll_back = connection.savepoint, connection.savepoint_rollback
+    create, roll_back, end = connection.savepoint, connection.savepoint_rollback, connection.commit
     created: dict[str, int] = {}  # a savepoint that is missing here precedes all waiting jobs
+
+    def drop_from(moment: int) -> None:
+        connection.run_on_commit = [
+            entry for entry in connection.run_on_commit
+            if not isinstance(entry[1], _Callback) or entry[1].number < moment]
 
     def savepoint() -> Any:
         sid = create()
@@ -98,11 +104,17 @@ def _follow_savepoints(connection: Any) -> None:
 
     def savepoint_rollback(sid: str) -> None:
         roll_back(sid)
-        connection.run_on_commit = [
-            entry for entry in connection.run_on_commit
-            if not isinstance(entry[1], _Callback) or entry[1].number < created.get(sid, -1)]
+        drop_from(created.get(sid, -1))
+
+    def commit() -> None:
+        if is_aborted(connection.connection):
+            for callback in _callbacks(connection):
+                callback.waiting.job.log_abort()
+            drop_from(-1)
+        end()
 
     connection.savepoint, connection.savepoint_rollback = savepoint, savepoint_rollback
+    connection.commit = commit
 
 
 def wait_for_commit(job: DeferredJob, databases: Sequence[Any]) -> None:
@@ -112,7 +124,7 @@ def wait_for_commit(job: DeferredJob, databases: Sequence[Any]) -> None:
         job.backlog.require_server()
     waiting = _Waiting(job, databases)
     for connection in databases:
-        _follow_savepoints(connection)
+        _follow_rollbacks(connection)
         in_test_case = connection.atomic_blocks[0]._from_testcase
         earlier = None if in_test_case else next(_callbacks(connection), None)
         commit = earlier.commit if earlier else Commit()

@@ -93,7 +93,7 @@ class Discards(Application):
         handles = [work.enqueue(how) for how in ("raises", "crashes", "is refused", "succeeds")]
         handles += work.using(timeout=0.3).enqueue("hangs"), work.using(expires=0).enqueue("late")
         self.job("add", "--worker", "shop.work", "--args", '{"how": "hangs with ten attempts"}',
-                 "--timeout-ms", "300", "--own-timeout")
+                 "--timeout-ms", "300")
         until(lambda: len(self.hooks()) >= 6 and handles[3].state() == "completed")
         self.stop(worker)
         self.assertEqual(self.hooks(), [

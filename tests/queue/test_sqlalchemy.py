@@ -276,6 +276,7 @@ class Sessions(Application):
         late = nap.using(expires=600).enqueue()
         direct, *served = self.commit_and_exit_without_a_server()
         latest_expiry = time.time() * 1000 + 600_001
+        self.assertEqual(["--timeout-ms" in command for command in served], [True, False])
         self.stop(server)
         self.varve(*direct)
         self.serve()
@@ -286,7 +287,6 @@ class Sessions(Application):
         self.worker("--processes", "1")
         for job in jobs:
             self.assertRaisesRegex(JobFailed, "timeout", app.job(job.id).result, 120)
-        self.job("add", "--worker", "shop.nap", "--own-timeout", code=64)
 
     def test_an_exit_while_jobs_are_stored_loses_none_of_them(self):
         self.serve("--create")

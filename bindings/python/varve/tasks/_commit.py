@@ -93,10 +93,9 @@ class DeferredJob:
         options = self._request["options"]
         words = ["varve", "job", "add", self._path, "--id", self.id,
                  "--worker", self._request["task"], "--queue", options["queue"],
-                 "--max-attempts", str(options["retries"] + 1),
-                 "--timeout-ms", str(options["timeout_ms"])]
-        if options.get("own_timeout"):
-            words += ["--own-timeout"]
+                 "--max-attempts", str(options["retries"] + 1)]
+        if options.get("own_timeout"):  # else the job follows its task's, as it would have
+            words += ["--timeout-ms", str(options["timeout_ms"])]
         if options.get("delay_ms"):
             words += ["--at", f"+{options['delay_ms']}ms"]
         elif options.get("run_at") is not None:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-foreach(name calls discards leases lifespan locks machines outages remote restarts schedules stops
-             waits)
+foreach(name calls discards habits leases lifespan locks machines outages remote restarts
+             schedules stops waits)
   varve_python_cases(queue.${name} queue/test_${name}.py ONE_ENTRY)
 endforeach()
 foreach(name access loop operate replace show tasks workers)

@@ -48,6 +48,18 @@ def _describe_exit(code: int) -> str:
             else f"died of signal {-code} ({signal.strsignal(-code)})")
 
 
+def leave_terminal() -> None:
+    """The kernel stops a whole background group if one of its programs reads or adjusts the
+    terminal, as ffmpeg does. Programs therefore get no input, while `sys.stdin` keeps it for a
+    debugger."""
+    for number in signal.SIGTTIN, signal.SIGTTOU:
+        signal.signal(number, signal.SIG_IGN)
+    if os.isatty(0):
+        sys.stdin = open(os.dup(0))
+        with open(os.devnull) as nothing:
+            os.dup2(nothing.fileno(), 0)
+
+
 class Command:
     """What has started this worker."""
 
@@ -329,7 +341,9 @@ class Child:
     def _run(self, start_method: str | None) -> None:
         # multiprocessing has made this process's method the default, also for the tasks' own.
         multiprocessing.set_start_method(start_method, force=True)
-        os.setpgid(0, 0)  # so that a timeout also stops the programs that the task has started
+        # So that a timeout also stops the programs that the task has started, and these cannot
+        # open the terminal.
+        os.setsid()
         self._lifelines.attach_child()
         for number in SIGNALS:  # systemd signals every process of a service
             signal.signal(number, lambda *_: None)

@@ -110,6 +110,7 @@ class Crew:
         self._gives_up = shared_numbers(1)
         self.starts_stand_in: Callable[[], bool] = lambda: False  # whether the worker could
         self.was_signalled = self.got_ctrl_c = False  # only in the worker's own process
+        self._has_terminal = os.isatty(0) or os.isatty(2)
         self.missing: set[str] = set()  # the tasks whose failed import was logged
         self._turn = threading.Lock()  # of the slot that starts a job next
         self._alone = False  # the job that started last must have no company
@@ -179,7 +180,7 @@ class Crew:
                 self.stops_within(_SIGNAL_SECONDS)
             if resource.getrusage(resource.RUSAGE_CHILDREN) == before:
                 return False
-            if not self.in_processes and (os.isatty(0) or os.isatty(2)):
+            if not self.in_processes and self._has_terminal:
                 self.stops_within(_SIGNAL_SECONDS / 4)  # shorter, as any such failure pays it
             return self.got_ctrl_c
 

@@ -26,7 +26,7 @@ from ._control import Control
 from ._health import Health
 from ._log import PrintableFormatter, log
 from ._loop import LoopSlot
-from ._process import SIGNALS, WATCH_SECONDS, Child, Command, Life, reset_signals
+from ._process import SIGNALS, WATCH_SECONDS, Child, Command, Life, leave_terminal, reset_signals
 from ._servers import TemporaryServer, stand_in_for
 from ._slot import Crew, Retirement, Slot
 from ._watch import Watch
@@ -357,6 +357,7 @@ class Worker:
             log.setLevel(logging.WARNING if self._options.quiet else logging.INFO)
         if isinstance(sys.stdout, io.TextIOWrapper):  # else a task's output waits in a buffer
             sys.stdout.reconfigure(line_buffering=True)
+        leave_terminal()
         for number in SIGNALS:
             signal.signal(number, self._handle_signal)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)

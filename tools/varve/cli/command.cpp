@@ -132,7 +132,7 @@ const Option* nearest_option(std::string_view name, std::span<const Option> opti
   for (const Option& option : options) {
     const bool abbreviates = name.size() >= 3 && option.name.starts_with(name);
     const std::size_t distance = abbreviates ? 1 : edit_distance(name, option.name);
-    if (distance < best_distance && 2 * distance <= option.name.size()) {
+    if (!option.hidden && distance < best_distance && 2 * distance <= option.name.size()) {
       best = &option;
       best_distance = distance;
     }
@@ -147,6 +147,7 @@ std::vector<Option> format_options(const Format& format, std::string_view verb) 
       options.push_back({std::string(spec.name), std::string(spec.value_name),
                          std::string(spec.help), 0, repeatable, std::string(spec.choices), true,
                          filters});
+      options.back().hidden = spec.help.empty();
     }
   };
   for (const FilterSpec& filter : format.filters()) {
@@ -193,7 +194,7 @@ std::vector<Option> listed_options_of(const Command& command,
       command.group == Group::write && !lists_word("feed mirror record", command.name);
   std::vector<Option> options = options_of(command, formats);
   std::erase_if(options, [&](const Option& option) {
-    return (local_only && lists_word("api-key-file ca-file", option.name)) ||
+    return option.hidden || (local_only && lists_word("api-key-file ca-file", option.name)) ||
            (lists_word("init torture", command.name) &&
             lists_word("api-key-file ca-file threads max-memory", option.name));
   });

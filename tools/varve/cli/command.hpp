@@ -26,6 +26,7 @@ struct Option {
   bool from_formats = false;  // merged in from the formats' filters and options
   bool filters = false;       // it may ask for what is empty
   bool rare = false;          // help lists it last
+  bool hidden = false;        // it has become the default: accepted, but never listed or suggested
 };
 
 struct Operand {
@@ -106,8 +107,8 @@ std::vector<Option> format_options(const Format& format, std::string_view verb);
 // --color and --help last. An option that several formats offer appears once.
 std::vector<Option> options_of(const Command& command, std::span<const Format* const> formats);
 
-// The options that help, completions and man pages show. The others cannot apply to the verb; they
-// are accepted and ignored.
+// The options that help, completions and man pages show. The others are hidden, or cannot apply to
+// the verb; they are accepted and ignored.
 std::vector<Option> listed_options_of(const Command& command,
                                       std::span<const Format* const> formats);
 

@@ -149,9 +149,6 @@ Result<int> mirror(Session& session, const std::string& url) {
   if (!serve::is_remote(url)) {
     return usage_error("the first operand is the archive's address, http://HOST[:PORT]", url);
   }
-  if (session.has("once") && session.has("watch")) {
-    return usage_error("mirror: --once or --watch, not both", url);
-  }
   std::optional<std::chrono::milliseconds> interval;
   VARVE_TRY(session.arguments().read("watch", parse_period, interval));
   if (interval > k_max_watch_pause) {
@@ -226,8 +223,7 @@ const Registration k_mirror({
     .examples = {{"mirror http://127.0.0.1:8080/ copy", "fetch what is new"},
                  {"mirror --watch 1m http://127.0.0.1:8080/ copy", "repeat every minute"},
                  {"verify copy", "the copy is an archive like any other"}},
-    .options = {{"once", "", "one round (the default)"},
-                {"watch", "DURATION", "repeat, with this pause between rounds"},
+    .options = {{"watch", "DURATION", "repeat, with this pause between rounds"},
                 {"prune", "", "remove mirrored segments that the server no longer has"},
                 {"allow-gap", "", "record rows that the server has lost as a gap, and continue"},
                 {"segments", "A..B", "only segments with these numbers; also A.. and ..B"},

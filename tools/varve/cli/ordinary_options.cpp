@@ -42,14 +42,14 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
      "socket socket-mode http drain metrics fair-queues isolate-crashes create "
      "crash-counts-as-attempt cancel-replaced-schedules schedule-timeout no-salvage json"},
     {"record",
-     "keep collection did did-file kind from history compress compact-every index allow-gap "
+     "keep collection did did-file kind from history compact-every index allow-gap "
      "refetch since metrics limit catch-up api-key-file"},
     {"recover",
      "dry-run rewind-consumer remove-consumer keep-valid-prefix discard-frames-behind-end json"},
     {"repair",
      "backups restore yes discard-newer accept-unproven list dry-run json passphrase-file"},
     {"salvage",
-     "replace fill-from output list hold renumber drop-damaged fill-unproven skip-unreadable "
+     "replace fill-from output list renumber drop-damaged fill-unproven skip-unreadable "
      "max-loss dry-run json passphrase-file"},
     {"seal", "dry-run json"},
     {"serve", "listen allow-host bearer-key-file cross-origin no-explorer passphrase-file"},

@@ -220,18 +220,18 @@ class FromServer(RecordTest):
         for file, number in zip(files, (7, 1612007021, 8), strict=True):
             file.write_bytes(dictionary(number))
         server = self.serve(self.source, *(f"--zstd-dictionary={file}" for file in files[:2]))
-        for url, option in ((server.url, "--compress"),
-                            (stream_url(server, "/subscribe"), "--compress"),
-                            (server.url, f"--zstd-dictionary={files[0]}")):
-            with self.subTest(url=url, option=option):
+        for url, *options in ((server.url,), (server.url, "--compress"),
+                              (stream_url(server, "/subscribe"),),
+                              (server.url, f"--zstd-dictionary={files[0]}")):
+            with self.subTest(url=url, options=options):
                 sizes = []
-                for options in ((), (option,)):
+                for address, *more in ((url + "?compress=false",), (url, *options)):
                     shutil.rmtree(self.copy, ignore_errors=True)
-                    sizes.append(self.record(url, "--from", 1, "--limit", 50, *options))
+                    sizes.append(self.record(address, "--from", 1, "--limit", 50, *more))
                     self.assertEqual(rows(self.copy), rows(self.source))
                 self.assertLess(sizes[1]["stream_bytes"], 0.7 * sizes[0]["stream_bytes"])
         proxy = self.listen(Proxy(server.port))
-        recorder = self.start("record", proxy.url, self.copy, "--compress")
+        recorder = self.start("record", proxy.url, self.copy)
         recorder.wait_for("connected")
         proxy.target = self.serve(self.source, "--zstd-dictionary", files[2]).port
         server.stop()
@@ -241,8 +241,9 @@ class FromServer(RecordTest):
 
     def test_continues_uncompressed_without_a_dictionary(self):
         append(self.source, 1, 10)
-        report = self.record(self.serve(self.source).url, "--from", 1, "--limit", 10, "--compress")
-        self.assertIn("continuing uncompressed", report["log"])
+        report = self.record(self.serve(self.source).url, "--from", 1, "--limit", 10)
+        self.assertEqual(rows(self.copy), rows(self.source))
+        self.assertNotIn("warning", report["log"])
 
     def test_sends_the_key_and_never_prints_it(self):
         append(self.source, 1, 500, *SMALL)

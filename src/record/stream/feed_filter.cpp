@@ -45,11 +45,11 @@ std::string hash_of_filters(const std::vector<FilterTerm>& filters) {
 
 }  // namespace
 
-std::string whole_feed_warning(std::size_t accounts, const RecordOptions& options) {
+std::string whole_feed_warning(std::size_t accounts) {
   return base::format(
       "warning: the server does not take a list of {} DIDs; fetching the events of all accounts "
-      "and filtering them locally, which costs the traffic of the whole feed{}",
-      accounts, options.compress ? "" : "; --compress and --collection reduce it");
+      "and filtering them locally, which costs the traffic of the whole feed",
+      accounts);
 }
 
 FeedFilter::FileVersion FeedFilter::file_version() const {
@@ -119,7 +119,7 @@ Result<void> FeedFilter::load() {
   }
   request_ = plan_request_of(predicate).value_or(jss::SnapshotRequest());
   if (rows_.has_dids() && request_.dids.empty()) {
-    options_.notify(whole_feed_warning(rows_.did_keys().size(), options_));
+    options_.notify(whole_feed_warning(rows_.did_keys().size()));
   }
   const bool wants_commits =
       request_.kinds.empty() || std::ranges::count(request_.kinds, "commit") != 0;

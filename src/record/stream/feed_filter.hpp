@@ -12,7 +12,7 @@
 
 namespace varve::serve {
 
-std::string whole_feed_warning(std::size_t accounts, const RecordOptions& options);
+std::string whole_feed_warning(std::size_t accounts);
 
 // Not thread-safe.
 class FeedFilter {

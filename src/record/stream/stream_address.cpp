@@ -36,7 +36,7 @@ Result<void> take_url_parameter(std::string_view name, std::string value, Record
   } else if (name == "cursor" && cursor && *cursor >= 0 && options.from.empty()) {
     options.from = RecordStart::of_cursor(static_cast<std::uint64_t>(*cursor));
   } else if (name == "compress" || name == "zstdDictionary") {
-    options.compress = options.compress || value != "false";
+    options.compress = value != "false";
   } else {
     return fail(ErrorCode::invalid_argument, "usage",
                 "cannot use the parameter \"" + std::string(name) +

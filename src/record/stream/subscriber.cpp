@@ -88,10 +88,8 @@ Result<void> Subscriber::fetch_dictionary() {
     return std::unexpected(answer.error());
   }
   wants_dictionary_ = false;
+  // Many servers offer none, and their stream is simply uncompressed.
   dictionary_ = answer ? FrameDictionary::load(answer->body) : nullptr;
-  if (!dictionary_) {
-    options_.notify("warning: the server offers no zstd dictionary; continuing uncompressed");
-  }
   return {};
 }
 
@@ -150,7 +148,7 @@ bool Subscriber::adapt(const UpgradeFailure& failure, bool dictionary_is_fresh,
     return true;
   }
   if ((status == 400 || status == 414 || status == 431) && filter.dids.size() > 1) {
-    options_.notify(whole_feed_warning(filter.dids.size(), options_));
+    options_.notify(whole_feed_warning(filter.dids.size()));
     refused_dids_ = std::exchange(filter.dids, {}).size();
     return true;
   }

@@ -96,8 +96,8 @@ std::vector<Option> recorder_options() {
       {"index", "", "index each sealed segment for fast lookups, as `varve index` does"},
       {"seal-size", "SIZE", "seal a segment at this size (default 64M, or a quarter of --keep)"},
       {"seal-age", "DURATION", "seal a segment at this age (default 1h, or a quarter of --keep)"},
-      {"compress", "", "compress the stream with the server's zstd dictionary"},
-      {"zstd-dictionary", "FILE", "compress the stream with this dictionary"},
+      {.name = "compress", .hidden = true},
+      {"zstd-dictionary", "FILE", "compress the stream with this dictionary, not the server's"},
       {"allow-gap", "", "continue past events that no server can supply, and record the gap"},
       {"switch-source", "",
        "continue an archive that was recorded from another server; an unfinished backfill "
@@ -131,7 +131,7 @@ Result<serve::RecordOptions> record_options(const Session& session) {
   options.history = session.has("history");
   options.refetch = arguments.values("refetch");
   options.did_file = arguments.value("did-file");
-  options.compress = session.has("compress");
+  options.compress = true;
   options.dictionary_file = arguments.value("zstd-dictionary");
   VARVE_ASSIGN(options.keep, parse_retention(arguments.values("keep")));
   if (session.has("from")) {

@@ -260,7 +260,7 @@ class Recording:
             _UPSTREAM.target = int(url.rsplit(":", 1)[1])
             start = ["--from", "1"] if day == 0 else ["--switch-source"] if day > TODAY else []
             recorder = stack.enter_context(Service(
-                VARVE, "record", "--compress", "--keep", "7d", "--compact-every", "6h", "--index",
+                VARVE, "record", "--keep", "7d", "--compact-every", "6h", "--index",
                 "--allow-gap", "--metrics", "127.0.0.1:0", *start, _UPSTREAM.url, path, env=env))
             metrics = recorder.wait_for(r"http://127\.0\.0\.1:\d+/metrics")[0]
 

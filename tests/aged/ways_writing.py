@@ -112,7 +112,7 @@ def feed_into(at):
     with serving(upstream) as url:
         varve("feed", "--switch-source", "--catch-up", "--keep", "all", "--table", "posts",
               "--archive", at.path, "-o", "app.db", url,
-              says="^varve: (?!warning: (?!the server offers no zstd))")
+              says="^varve: (?!warning: )")
     check(at.path, model)
     with contextlib.closing(sqlite3.connect("app.db")) as database:
         same(database.execute("select uri, text from posts order by seq").fetchall(), posts(model))

@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 
 _PACKAGE = os.path.dirname(os.path.abspath(__file__))
 _EXTENSIONS = {"sqlite": "varve_sqlite.so", "duckdb": "varve.duckdb_extension"}
-_PANDAS_TYPES: dict[type, str] = {int: "Int64", float: "Float64", str: "string"}
 
 
 @dataclasses.dataclass(frozen=True, repr=False)
@@ -62,21 +61,12 @@ class SqlResult:
 
         return polars.DataFrame(self)
 
-    def to_pandas(self, *, typed: bool = False) -> "pandas.DataFrame":
-        """The values of `rows` as a pandas DataFrame. Integers stay exact where values are missing.
-        With `typed`, it has times, lists and booleans as a scan's frame does, and needs pyarrow."""
-        import pandas
+    def to_pandas(self, *, typed: bool = True) -> "pandas.DataFrame":
+        """The rows as a pandas DataFrame, with the types of a scan's frame. It needs pyarrow.
+        `typed` has no effect."""
+        from ._pandas import to_frame
 
-        if typed:
-            from ._pandas import to_frame
-
-            return to_frame(self.to_arrow())
-        columns = {}
-        for index, name in enumerate(self.columns):
-            values = [row[index] for row in self.rows]
-            types = {_PANDAS_TYPES.get(type(one), "object") for one in values if one is not None}
-            columns[name] = pandas.Series(values, dtype=types.pop() if len(types) == 1 else object)
-        return pandas.DataFrame(columns)
+        return to_frame(self.to_arrow())
 
 
 def _parameter(value: Any) -> object:

@@ -70,5 +70,5 @@ class Results(unittest.TestCase):
         frame = result.to_polars()
         self.assertEqual(frame["t"].dt.year().unique().to_list(), [2026])
         self.assertIn("en", frame["langs"].explode().to_list())
-        self.assertEqual(set(result.to_pandas(typed=True)["t"].dt.year), {2026})
-        self.assertEqual(result.to_pandas()["t"].dtype, "Int64")
+        self.assertEqual(set(result.to_pandas()["t"].dt.year), {2026})
+        self.assertTrue(result.to_pandas(typed=True).equals(result.to_pandas()))

@@ -32,7 +32,6 @@ constexpr const char* k_filters = "filters";              // ['did=...', 'collec
 constexpr const char* k_skip_damage = "skip_damage";      // else damage ends the query
 constexpr const char* k_strict = "strict";                // as `varve sql --strict`
 constexpr const char* k_lexicon = "lexicon";              // a file that defines further tables
-constexpr const char* k_json = "json";                    // false: JSON columns are VARCHAR
 constexpr const char* k_extra_columns = "extra_columns";  // 'mentions, record'
 constexpr const char* k_active_only = "active_only";
 
@@ -233,7 +232,6 @@ Result<query::DuckdbTable> bind_table(DuckdbHandle info, std::string name) {
   table.kind = named.kind;
   // DuckDB 1 does not show whether two scans belong to one run of a prepared statement.
   table.copies_rows = !std::string_view(duckdb().library_version()).starts_with("v1.");
-  table.json_type = integer(info, k_json).value_or(1) != 0;
   table.found = [skip_damage, strict](const Finding& finding) {
     return skip_damage ? Result<void>() : refuse_damage(finding, strict);
   };
@@ -267,7 +265,7 @@ bool register_table(DuckdbHandle connection, const std::string& table) {
     for (const char* parameter : {"since", "until", k_lexicon, k_extra_columns}) {
       add_parameter(function, parameter, output::k_duckdb_text);
     }
-    for (const char* parameter : {k_skip_damage, k_strict, k_json, k_active_only}) {
+    for (const char* parameter : {k_skip_damage, k_strict, k_active_only}) {
       add_parameter(function, parameter, output::k_duckdb_boolean);
     }
     duckdb().table_function_add_named_parameter(function, k_filters, texts);

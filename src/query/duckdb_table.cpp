@@ -72,7 +72,7 @@ void bind_duckdb_table(DuckdbHandle info) {
     auto bound = std::make_unique<BoundTable>();
     VARVE_ASSIGN(bound->table, binder(info));
     for (const Field& field : bound->table.opened->shape(bound->table.kind).schema->fields) {
-      output::add_duckdb_column(info, field, bound->table.json_type);
+      output::add_duckdb_column(info, field, /*json_type=*/true);
     }
     const double rows =
         bound->table.opened->estimated_rows(bound->table.kind, bound->table.predicate);

@@ -20,7 +20,6 @@ struct DuckdbTable {
   TableKind kind = TableKind::log;
   Predicate predicate;
   bool terms_checked = false;  // as in TableRequest
-  bool json_type = true;       // whether JSON columns have the type JSON instead of VARCHAR
   bool copies_rows = false;    // a scan that follows one of the same statement reads a copy
   bool reverse = false;
   std::uint64_t enough_rows = 0;  // not 0: a scan ends with the batch that reaches this number

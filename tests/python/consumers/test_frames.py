@@ -258,17 +258,14 @@ class TypedTables(ArchiveTest):
     @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
     def test_a_null_parameter_counts_as_not_given(self):
         database = extended()
-        for name in ("since", "until_us", "seq_first", "skip_damage", "filters", "lexicon", "json"):
+        for name in ("since", "until_us", "seq_first", "skip_damage", "filters", "lexicon"):
             query = f"SELECT count(*) FROM varve_log('{ARCHIVE}', {name} := ?)"
             self.assertEqual(database.execute(query, [None]).fetchall(), [(EVENTS,)], name)
         self.assertRaisesRegex(duckdb.Error, "NULL", database.execute, "FROM varve_log(NULL)")
 
-    @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
-    def test_options_restore_dictionaries_and_plain_text(self):
+    def test_text_can_be_dictionary_encoded(self):
         schema = pyarrow.table(varve.open(ARCHIVE, dictionaries=True).log()).schema
         self.assertTrue(pyarrow.types.is_dictionary(schema.field("did").type))
-        query = f"SELECT DISTINCT typeof(record) FROM varve_log('{ARCHIVE}', json := false)"
-        self.assertEqual(extended().execute(query).fetchall(), [("VARCHAR",)])
 
 
 class LazyFrames(unittest.TestCase):

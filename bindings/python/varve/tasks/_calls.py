@@ -20,6 +20,15 @@ _MAX_THREADS_PER_JOB = 32  # the most that asyncio gives a whole program
 _IDLE_THREAD_SECONDS = 60
 
 
+class JobThread(threading.Thread):
+    """A daemon that runs jobs. The threads that these start do not inherit that, or the worker's
+    exit would end them without a wait or a word."""
+
+    @property
+    def daemon(self) -> bool:  # type: ignore[override]
+        return self is not threading.current_thread()
+
+
 class Call(NamedTuple):
     function: Callable[[], Any]
     future: concurrent.futures.Future[Any]
@@ -168,7 +177,8 @@ def tracking(loop: asyncio.AbstractEventLoop) -> Iterator[None]:
 class SharedLoop:
     """The one event loop of a process, which has a thread of its own and is never closed."""
 
-    def __init__(self) -> None:
+    def __init__(self, thread_class: type[threading.Thread] = threading.Thread) -> None:
+        self._thread_class = thread_class
         self._loops: dict[int, asyncio.AbstractEventLoop] = {}  # by process
         self._lock = threading.Lock()
 
@@ -179,7 +189,7 @@ class SharedLoop:
         with self._lock:
             if not self.exists():
                 self._loops[os.getpid()] = loop = new_loop()
-                threading.Thread(target=self._spin, args=[loop], daemon=True).start()
+                self._thread_class(target=self._spin, args=[loop], daemon=True).start()
             return self._loops[os.getpid()]
 
     def complete(self, coroutine: Coroutine[Any, Any, Any]) -> Any:

@@ -194,6 +194,7 @@ class LoopSlot(Slot):
         super().__init__(crew, seats)
         self._turned_at = shared_numbers(1)  # by time.monotonic(); 0 before the loop runs
         self.jobs: set[asyncio.Task[None]] = set()  # of all sessions
+        self._has_ended = False
 
     def is_blocked(self) -> bool:
         return bool(0 < self._turned_at[0] < time.monotonic() - BLOCKED_SECONDS)
@@ -213,6 +214,8 @@ class LoopSlot(Slot):
         self._turned_at[0] = 0
 
     def _note_turn(self) -> None:
+        if self._has_ended:  # the loop may turn on, while another process has the slot
+            return
         self._turned_at[0] = time.monotonic()
         asyncio.get_running_loop().call_later(BEAT_SECONDS, self._note_turn)
 
@@ -230,9 +233,11 @@ class LoopSlot(Slot):
         self._complete(self._run_session(link))
 
     def run(self) -> None:
+        self._has_ended = False
         self._complete(self._prepare())
         try:
             super().run()
         finally:
             while self.jobs:
                 time.sleep(RECONNECT_SECONDS)
+            self._has_ended, self._turned_at[0] = True, 0

@@ -29,6 +29,7 @@ EARLY_SECONDS = 0.3
 SIGNALS = (signal.SIGTERM, signal.SIGINT)
 _LEAVE_SECONDS = 10  # for a lifespan, which may be waiting for what a hung function holds
 _START_SECONDS = 5  # in which a lifespan can finish its start after a stop
+THREAD_SECONDS = 20  # in which a thread that a job has left behind can finish
 _CHILDREN_SECONDS = 1  # in which multiprocessing can close its pools and remove its files
 _end_children = vars(multiprocessing.util)["_exit_function"]  # it joins those that are no daemons
 _START_DIRECTORY = os.getcwd()  # the application may change it
@@ -43,9 +44,38 @@ def reset_signals() -> None:
         signal.signal(number, signal.SIG_DFL)
 
 
+def _describe_thread(thread: threading.Thread) -> str:
+    """The name of a timer does not say what it was to call."""
+    if not isinstance(thread, threading.Timer):
+        return thread.name
+    return f"{thread.name} (a timer for {getattr(thread.function, '__qualname__', 'a call')})"
+
+
 def _describe_exit(code: int) -> str:
     return (f"exited with code {code}" if code >= 0
             else f"died of signal {-code} ({signal.strsignal(-code)})")
+
+
+def limit_threads(seconds: float, end_process: Callable[[], object]) -> None:
+    """At its exit, Python waits for every thread that is not a daemon. From now on, that wait has a
+    limit, after which another thread logs them and calls `end_process`."""
+    def expire() -> None:
+        left = [thread for thread in threading.enumerate()
+                if not thread.daemon and thread is not threading.main_thread()]
+        for thread in left:
+            log.warning("process %d ends its thread %s, which is still running %g s after the last "
+                        "job", os.getpid(), _describe_thread(thread), seconds)
+        if left:
+            end_process()
+
+    timer = threading.Timer(seconds, expire)
+    timer.daemon = True
+    vars(threading)["_register_atexit"](timer.start)
+
+
+def join_threads() -> None:
+    """As at Python's exit. It first tells thread and process pools to end."""
+    vars(threading)["_shutdown"]()
 
 
 def leave_terminal() -> None:
@@ -74,6 +104,7 @@ class Command:
     def run_again(self) -> NoReturn:
         """In the same process, so that a supervisor sees no exit."""
         os.chdir(_START_DIRECTORY)
+        signal.alarm(0)  # a task's would outlast its handler, and kill the successor
         os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]],
                   {**os.environ, _SUCCESSOR: f"{self.name} {self.started_at}"})
 
@@ -223,6 +254,7 @@ class Child:
     def __init__(self, slot: Slot) -> None:
         self._slot, self._parent = slot, os.getpid()
         self._began, self._ended = shared_numbers(1), shared_numbers(1)  # 1 once it has
+        self._has_left = shared_numbers(1)  # its lifespan too, and no longer touches its slot
         self._killed_because, self._was_reported = "", False
         self._kill_level = logging.ERROR
         self._lifelines = _Lifelines()
@@ -294,13 +326,20 @@ class Child:
         """Or was killed, before its slot had ended."""
         return not self.is_alive() and self.has_begun() and not self._ended[0]
 
+    def has_exited(self) -> bool:
+        if self._process.exitcode is None:
+            return False
+        self._dumps.close()
+        self._lifelines.close()
+        return True
+
     def is_alive(self) -> bool:
-        """Logs the end of the process, unless it followed the worker's stop."""
-        if (code := self._process.exitcode) is None:
+        """Whether it still occupies its slot. Logs the end of that, unless it followed the
+        worker's stop. The process may then linger for its threads, until it `has_exited`."""
+        if not self.has_exited() and not self._has_left[0]:
             return True
         if not self._was_reported:
-            self._dumps.close()
-            self._lifelines.close()
+            code = self._process.exitcode or 0
             self._was_reported, pid, jobs = True, self._process.pid, self._slot.describe_jobs()
             is_stopping = self._slot.crew.stops_within(0)
             if self._killed_because:
@@ -327,6 +366,8 @@ class Child:
         flushed_for, self._watch_thread[0] = 0.0, threading.get_native_id()
         while os.getppid() == self._parent and not self._has_outlived_lease():
             time.sleep(WATCH_SECONDS)
+            if self._has_left[0]:
+                return
             deadline = max(self._slot.deadlines)
             if (0 < deadline - time.monotonic() < EARLY_SECONDS and not self._slot.is_async
                     and deadline != self._dumped_for[0]):
@@ -364,8 +405,15 @@ class Child:
             life.end()
             if life.has_hung_work():
                 life.exit()
-            # In Python's own order: this tells process pools to end, and a handler joins them.
-            vars(threading)["_shutdown"]()
+            self._has_left[0] = self._ended[0]
+            limit_threads(THREAD_SECONDS, lambda: self._abandon_threads(life))
+            join_threads()  # in Python's own order, because an exit handler joins process pools
             life.run_exit_handlers()
             if self._ended[0]:
                 self._lifelines.detach_child()
+
+    def _abandon_threads(self, life: Life) -> NoReturn:
+        life.clean_up()
+        if self._ended[0]:
+            self._lifelines.detach_child()
+        os._exit(0 if self._ended[0] else 1)

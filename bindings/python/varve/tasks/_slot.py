@@ -27,7 +27,7 @@ from typing import Any, NamedTuple
 from ._address import Destination
 from ._announcer import Announcer, Framework
 from ._app import App, Task
-from ._calls import SharedLoop, new_loop
+from ._calls import JobThread, SharedLoop, new_loop
 from ._client import RECONNECT_SECONDS, Connection, QueueError, accepted, frame
 from ._job import CurrentJob
 from ._leftovers import Leftovers, shared_numbers
@@ -114,7 +114,7 @@ class Crew:
         self.missing: set[str] = set()  # the tasks whose failed import was logged
         self._turn = threading.Lock()  # of the slot that starts a job next
         self._alone = False  # the job that started last must have no company
-        self.loop = SharedLoop()
+        self.loop = SharedLoop(JobThread)
 
     def wait(self, seconds: float, connection: Connection | None = None) -> tuple[bool, bool]:
         """Until the worker is to stop or the connection is readable; returns these two facts."""

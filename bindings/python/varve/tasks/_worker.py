@@ -21,12 +21,14 @@ from typing import Any, NoReturn
 from ._address import Address
 from ._announcer import Framework
 from ._app import MAX_ASYNC_JOBS, App
+from ._calls import JobThread
 from ._client import RECONNECT_SECONDS, QueueError
 from ._control import Control
 from ._health import Health
 from ._log import PrintableFormatter, log
 from ._loop import LoopSlot
-from ._process import SIGNALS, WATCH_SECONDS, Child, Command, Life, leave_terminal, reset_signals
+from ._process import (SIGNALS, THREAD_SECONDS, WATCH_SECONDS, Child, Command, Life, join_threads,
+                       leave_terminal, limit_threads, reset_signals)
 from ._servers import TemporaryServer, stand_in_for
 from ._slot import Crew, Retirement, Slot
 from ._watch import Watch
@@ -34,6 +36,8 @@ from ._watch import Watch
 lazy from ._relay import Relay  # which needs ssl
 
 _RETRY_SECONDS = 2  # between the starts of a process whose lifespan fails
+# For the threads that jobs have left in a worker that replaces itself; no job runs meanwhile.
+_REPLACEMENT_SECONDS = 2
 _RESULT_PATIENCE_SECONDS = 3  # in which a stand-in has usually taken a stopping worker's results
 _FAILING = "a process cannot start, because its lifespan fails; the log has the error"
 _LOST = "a process is being replaced, because its lifespan has ended; the log has the error"
@@ -93,6 +97,7 @@ class Worker:
                         for seat in range(plain, seats, size)]
         self._slots, self._spares = self._slots[:plain + loops], self._slots[plain + loops:]
         self._running: dict[Slot, Any] = {}  # the thread or process of each
+        self._lingering: list[Child] = []  # these have left their slots, but wait for threads
         self._failing: set[Slot] = set()  # those whose last process did not get past its lifespan
         self._relieved: set[Slot] = set()  # retiring loops, whose successors have started
         self._command, self._started_at = Command(), time.monotonic()
@@ -130,10 +135,12 @@ class Worker:
                       "but only --processes can stop a plain one")
 
     def _start(self, slot: Slot, retired: bool = False) -> Any:
+        if isinstance(previous := self._running.get(slot), Child):
+            self._lingering.append(previous)
         slot.restart(retired)
         if self._options.processes:
             return Child(slot)
-        thread = threading.Thread(target=slot.run, daemon=True)
+        thread = JobThread(target=slot.run, daemon=True)
         thread.start()
         return thread
 
@@ -165,6 +172,7 @@ class Worker:
         return bool(has_failed) and time.monotonic() < child.started_at + _RETRY_SECONDS
 
     def _replace_ended(self) -> None:
+        self._lingering = [child for child in self._lingering if not child.has_exited()]
         for slot, one in list(self._running.items()):
             if isinstance(one, Child) and one.has_begun():
                 self._failing.discard(slot)
@@ -177,7 +185,7 @@ class Worker:
                 continue
             has_successor = slot in self._relieved
             if has_successor and not slot.owes_announcements():
-                del self._running[slot]
+                self._lingering.append(self._running.pop(slot))
                 self._relieved.remove(slot)
                 self._failing.discard(slot)
                 self._spares.append(slot)
@@ -243,13 +251,31 @@ class Worker:
         while (self._crew.retirement == Retirement.LOST_LIFESPAN and not self._crew.was_signalled
                and time.monotonic() < self._started_at + _RETRY_SECONDS):
             time.sleep(WATCH_SECONDS)
+        if not self._life.has_hung_work() and not any(self._crew.deadlines):
+            limit_threads(_REPLACEMENT_SECONDS, self._run_again)
+            join_threads()
+        self._run_again()
+
+    def _run_again(self) -> NoReturn:
         self._life.clean_up()
         # A signal now stays pending until the successor can handle it.
         signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
-        reset_signals()
+        if threading.current_thread() is threading.main_thread():
+            reset_signals()
         if self._crew.was_signalled:
             os._exit(0)
         self._command.run_again()
+
+    def _exit(self, code: int) -> NoReturn:
+        self._life.clean_up()
+        os._exit(code)
+
+    def _await_children(self) -> None:
+        """They would be killed with the worker."""
+        children = [*self._lingering, *self._running.values()] if self._options.processes else []
+        while not all(child.has_exited() for child in children):
+            self._health.check([], stopping=True)
+            time.sleep(RECONNECT_SECONDS)
 
     def _enforce_timeouts(self) -> bool:
         """Returns whether a slot is alive, and within its time or about to get a successor."""
@@ -362,12 +388,15 @@ class Worker:
             signal.signal(number, self._handle_signal)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
         os.register_at_fork(after_in_child=reset_signals)  # for the processes that tasks start
+        code = 1
         try:
             self._supervise()
+            code = 0
         except QueueError as error:
             sys.exit(f"varve.tasks: {error}")
         finally:
             self._finish_jobs()
+            self._await_children()
             self._life.end()
             if self._relay is not None:
                 self._relay.close()
@@ -377,6 +406,8 @@ class Worker:
                 self._server.stop(0 if hangs else self._drain_ms / 1000)
             if self._stand_in is not None:
                 self._stand_in.stop()
+            if code or not self._is_being_replaced():
+                limit_threads(THREAD_SECONDS, lambda: self._exit(code))
         if self._is_being_replaced():
             self._replace_self()
         if self._life.has_hung_work():

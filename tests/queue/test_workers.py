@@ -2,12 +2,13 @@
 """What a worker tells its operator, and how it treats the programs and output of its tasks."""
 import os
 import pathlib
+import re
 import resource
 import signal
 import socket
 import unittest
 
-from application import NOTE, Application
+from application import NOTE, Application, needs
 from served import PATIENCE_S, Peer, until
 
 SHOP = NOTE + """
@@ -193,6 +194,47 @@ def alert(job: Unknown, arguments, error): ...
         self.assertEqual(shop.total.enqueue([3, 4]).result(PATIENCE_S), 7)
         self.assertIn("TypeError", self.failure(shop.total.enqueue(None)).error)
         self.assertEqual(shop.start_method.enqueue().result(PATIENCE_S), "forkserver")
+
+    def test_an_app_and_tasks_that_are_imported_lazily_are_found(self):
+        task = "from store.queue import app\n@app.task(name=__name__)\ndef run(): return __name__\n"
+        for name, text in {
+                "shop.py": "lazy from store.queue import app\nlazy import store.mail, store.views\n"
+                           "lazy import absent, store.broken, tomllib",
+                "store/__init__.py": "", "store/mail.py": task, "store/bills.py": task,
+                "store/queue.py": "from varve.tasks import App\napp = App('jobs')",
+                "store/views.py": "lazy from .bills import run\nlazy from . import last",
+                "store/last.py": task + "import sys\nassert 'tomllib' not in sys.modules",
+                "store/broken.py": "1 / 0"}.items():
+            self.write(name, text)
+        for module in "shop", "shop:app":
+            self.log.write_text("")
+            worker = self.python("-m", "varve.tasks", module)
+            self.await_log("tasks: store.")
+            self.stop(worker)
+            logged = self.log.read_text()
+            self.assertEqual(sorted(re.search("tasks: (.*)", logged)[1].split(", ")),
+                             ["store.bills", "store.last", "store.mail"])
+            self.assertEqual(re.findall(r"lazy import of (\S+) has failed", logged),
+                             ["store.broken"])
+
+    def test_a_frozendict_is_stored_like_a_dict(self):
+        shop = self.load(SHOP + "@app.task\ndef wrap(value): return frozendict(inner=value)")
+        self.worker()
+        (job,) = shop.wrap.enqueue_many([frozendict(value=[frozendict(a=1)])])
+        self.assertEqual(job.result(PATIENCE_S), {"inner": [{"a": 1}]})
+        self.assertRaisesRegex(TypeError, "has the key 1", shop.wrap.enqueue, frozendict({1: 2}))
+
+    @needs("pydantic")
+    def test_a_frozendict_fits_the_annotation_of_a_dict(self):
+        shop = self.load(SHOP + """
+import typing
+@app.task(typed=True)
+def kinds(plain: dict[int, float], frozen: frozendict[str, int], other: typing.Any) -> list[str]:
+    return [repr(one) for one in (plain, frozen, other)]
+""")
+        with shop.app.testing():
+            job = shop.kinds.enqueue(frozendict({1: 2}), frozendict(a=1), [frozendict(a=1)])
+            self.assertEqual(job.result(), ["{1: 2.0}", "frozendict({'a': 1})", "[{'a': 1}]"])
 
 
 if __name__ == "__main__":

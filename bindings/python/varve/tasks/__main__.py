@@ -3,7 +3,7 @@
 import argparse
 import importlib
 
-from ._app import App
+from ._discovery import find_apps
 from ._worker import Worker, add_arguments
 
 
@@ -21,8 +21,7 @@ def main() -> None:
         if not f"{path}.".startswith(f"{error.name}."):
             raise
         parser.error(f"there is no module {path} in this directory or on the PYTHONPATH")
-    apps = {value for name, value in vars(module).items()
-            if isinstance(value, App) and wanted in ("", name)}
+    apps = find_apps(module, wanted)
     if len(apps) != 1:
         parser.error(f"{options.module} has {len(apps) or 'no'} Apps; name one as MODULE:APP")
     if not (app := apps.pop())._tasks:

@@ -52,7 +52,7 @@ def _part_annotations(annotation: Any, whole: Any, key: Any, is_key: bool) -> It
         yield Any
     elif issubclass(kind, dict) and hasattr(kind, "__total__"):  # a TypedDict
         yield str if is_key else _field_annotation(kind, key)
-    elif not isinstance(whole, kind):
+    elif not isinstance(whole, (dict, frozendict) if kind is dict else kind):
         return
     elif kind.__module__ not in ("builtins", "collections", "collections.abc"):
         yield _field_annotation(type(whole), key)

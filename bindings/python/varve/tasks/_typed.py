@@ -46,7 +46,8 @@ _UNSET, _VALUE = "varve:unset", "varve:value"  # the second wraps a value that i
 _RESULT = "return"  # its key among the annotations
 _POSITIONAL = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
 _CONSTANTS = (type(None), str, bytes, int, float, decimal.Decimal, enum.Enum, datetime.timedelta)
-_COLLECTIONS = (list, tuple, set, frozenset, dict)
+_COLLECTIONS = (list, tuple, set, frozenset, dict, frozendict)
+_HARMLESS_CHANGES = ((int, float), (frozendict, dict))  # of a value's class
 type _Validator = pydantic.TypeAdapter[Any] | pydantic_core.SchemaValidator
 _UNDECLARED = Declared(lambda: [Any])
 _UNTYPED = (inspect.Parameter.empty, typing.NoReturn, typing.Never)
@@ -89,7 +90,7 @@ def _has_constant_default(field: Any) -> bool:
 
 def _is_constant(value: Any) -> bool:
     if type(value) in _COLLECTIONS:
-        return all(map(_is_constant, value.items() if isinstance(value, dict) else value))
+        return all(map(_is_constant, value.items() if isinstance(value, Mapping) else value))
     return isinstance(value, (*_CONSTANTS, pathlib.PurePath))
 
 
@@ -161,7 +162,7 @@ def _is_equal(sent: Any, back: Any) -> bool:
 def _change(sent: Any, back: Any, path: str, declared: Declared = _UNDECLARED) -> str | None:
     """The first difference. It names no value, which may be a secret. `==` alone would not do: it
     ignores some fields, and takes an enum for its number."""
-    if (type(back) is not type(sent) and (type(sent), type(back)) != (int, float)
+    if (type(back) is not type(sent) and (type(sent), type(back)) not in _HARMLESS_CHANGES
             and not declared.allows(sent, back)):
         names = [type(back).__name__, type(sent).__name__]
         if names[0] == names[1]:

@@ -48,7 +48,7 @@ def check_json(name: str, value: Any, depth: int = 1) -> int:
         if not (-2**63 <= value < 2**64 if isinstance(value, int) else math.isfinite(value)):
             raise ValueError(f"{name} has a number that is not finite or does not fit in 64 bits")
         return 9
-    if isinstance(value, dict):
+    if isinstance(value, (dict, frozendict)):
         for key in value:
             if not isinstance(key, str):
                 raise TypeError(f"{name} has the key {key!r}, but the keys of JSON are text; "

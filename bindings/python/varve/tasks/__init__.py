@@ -16,7 +16,8 @@ from ._handle import JobFailed, JobHandle
 from ._info import Attempt, JobInfo
 from ._job import CurrentJob, GiveUp, RetryLater, current_job
 from ._progress import Progress, report_progress
-from ._testing import MemoryJob, MemoryQueue
+
+lazy from ._testing import MemoryJob, MemoryQueue
 
 __all__ = ["App", "Attempt", "CurrentJob", "GiveUp", "JobFailed", "JobHandle", "JobInfo",
            "MemoryJob", "MemoryQueue", "Progress", "QueueError", "RetryLater", "Task",

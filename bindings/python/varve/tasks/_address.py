@@ -3,13 +3,13 @@
 import contextlib
 import fcntl
 import os
-import pathlib
-import shlex
 import socket
 import struct
 import weakref
 from collections.abc import Callable
 from typing import Protocol
+
+lazy import shlex
 
 _NOTE = ".varve-socket"
 OWNER_LOCK = ".tay-owner.lock"
@@ -117,7 +117,8 @@ class Address:
             if not paths:
                 root = _Directory(self.path)
                 listens = root.is_held(_LISTENING)  # first, or a server may just have started
-                paths.append(os.fsdecode(pathlib.Path(self.path, _NOTE).read_bytes()))
+                with open(os.path.join(self.path, _NOTE), "rb") as note:
+                    paths.append(os.fsdecode(note.read()))
         except NotADirectoryError:
             raise Denied(f"{self.path} is not a directory; give the store another path") from None
         except PermissionError:

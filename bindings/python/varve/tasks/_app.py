@@ -5,10 +5,7 @@ import datetime
 import functools
 import inspect
 import os
-import pathlib
-import random
 import re
-import shlex
 import sys
 import types
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
@@ -22,14 +19,18 @@ from ._contexts import Manager, check_factory
 from ._handle import JobHandle
 from ._info import JobInfo, list_jobs
 from ._job import CurrentJob
-from ._log import log
 from ._producer import Client, in_thread
 from ._servers import TemporaryServer
 from ._terms import LockPattern, checked_lock, expiry_ms, expiry_options, timeout_ms
-from ._testing import MemoryQueue, Testing
 from ._values import Duration, Message, check_arguments, milliseconds, signature_of
 
+# Every process of an application imports this module, so what a producer rarely needs is lazy.
+lazy import pathlib
+lazy import random
+lazy import shlex
+lazy from ._log import log
 lazy from ._sqlalchemy import WaitingJobs
+lazy from ._testing import MemoryQueue, Testing
 lazy from ._tls import TlsAddress  # a Python without ssl can still use a local queue
 lazy from ._typed import Signature  # which needs pydantic
 

@@ -5,17 +5,17 @@ Whatever the server would refuse is refused beforehand, while the caller can sti
 _backlog.py takes over at the commit."""
 import datetime
 import json
-import shlex
 import time
 import weakref
 from collections.abc import Callable
 from typing import Any
 
 from ._client import unframe
-from ._log import log
 from ._values import REFERENCE_ADVICE, Message
 
+lazy import shlex
 lazy from ._backlog import Backlog
+lazy from ._log import log
 
 # The server's limits, which apply here before there is a server to ask. A test compares the two.
 _MAX_ARGUMENT_NODES = 99_066  # 99,100, less those of the record around the arguments

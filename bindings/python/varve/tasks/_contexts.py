@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The application's context managers, plain or async: `App.around` and `App.lifespan`."""
-import asyncio
 import contextlib
 import contextvars
 import inspect
@@ -8,9 +7,9 @@ import os
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ._log import log
-
+lazy import asyncio
 lazy from ._app import App
+lazy from ._log import log
 
 Manager = contextlib.AbstractContextManager[Any] | contextlib.AbstractAsyncContextManager[Any]
 

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """What a producer can learn about a job."""
-import asyncio
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -8,9 +7,11 @@ from typing import Any
 from ._client import Exchange, QueueError, accepted, frame
 from ._commit import explain_absence
 from ._info import ENDED, JobInfo, job_info
-from ._log import log
 from ._producer import in_thread
 from ._values import Duration, Message, milliseconds
+
+lazy import asyncio
+lazy from ._log import log
 
 _FIRST_POLL_SECONDS = 0.001
 _LAST_POLL_SECONDS = 0.1

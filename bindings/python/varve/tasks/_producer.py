@@ -7,8 +7,6 @@ An *outage* begins with the first attempt that no server answers, and ends with 
 2. Inside a job, it goes on until the job's timeout, because a failure would repeat the job's work.
 3. Any other call fails when the outage is `timeout` old. Later ones therefore fail at once, and a
    web worker blocks only once. One thread probes for the outage's end meanwhile."""
-import asyncio
-import concurrent.futures
 import contextlib
 import contextvars
 import functools
@@ -21,10 +19,12 @@ from collections.abc import Callable, Sequence
 from ._address import OWNER_LOCK, Address
 from ._client import Connection, QueueError
 from ._job import job_deadline
-from ._log import log
 from ._servers import TemporaryServer, stand_in_for
 from ._values import Message
 
+lazy import asyncio
+lazy import concurrent.futures
+lazy from ._log import log
 lazy from ._tls import TlsAddress  # which needs ssl
 
 _MAX_IDLE_SECONDS = 30  # the server closes a producer's connection after twice that

@@ -5,8 +5,9 @@ A report only replaces the previous one in memory, so a task may make one for ea
 worker's next heartbeat takes the latest to the server."""
 import contextvars
 import dataclasses
-import decimal
-import numbers
+
+lazy import decimal
+lazy import numbers
 
 _MAX_MESSAGE_LENGTH = 200
 

@@ -5,17 +5,18 @@ import atexit
 import contextlib
 import json
 import os
-import pathlib
-import shutil
-import subprocess
-import tempfile
 import threading
 import time
 from collections.abc import Sequence
 
 from ._address import OWNER_LOCK, Address, has_server
 from ._client import QueueError, not_inherited
-from ._log import log
+
+lazy import pathlib
+lazy import shutil
+lazy import subprocess
+lazy import tempfile
+lazy from ._log import log
 
 _RESTART_SECONDS = 0.5  # between two starts of a server
 _MAX_BACKOFF_SECONDS = 60  # a stand-in that fails may first have replayed the whole log

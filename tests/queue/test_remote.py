@@ -190,7 +190,7 @@ class Remote(Application):
         silent, other_end = socket.socketpair()
         with silent, other_end:
             silent.settimeout(connection.socket.gettimeout())
-            connection.receive = lambda: silent.recv(1)
+            connection.exchange = lambda frames: connection.send(frames) or silent.recv(1)
             second = shop.echo.enqueue(1)
         self.assertEqual({job.id for job in shop.app.jobs()}, {first.id, second.id})
 

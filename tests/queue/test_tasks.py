@@ -185,6 +185,10 @@ class Tasks(Application):
         self.assertRaises(ValueError, echo.using(unique="k").enqueue_many, [(1,), (2,)])
         self.assertRaisesRegex(TypeError, "shop.echo: missing", echo.enqueue)
         self.assertRaisesRegex(TypeError, "another parameter", echo.enqueue, 1, rest=2)
+        plain = self.shop.app.task(name="plain")(lambda first, second=2, *, third=3: None)
+        for args, kwargs in [((), {"second": 2}), ((1, 2, 3), {}), ((1,), {"first": 1}),
+                             ((1,), {"fourth": 4}), ((1,), {5: 5})]:
+            self.assertRaisesRegex(TypeError, "^plain: ", plain._request, args, kwargs)
         self.assertFalse(os.path.exists("jobs"))
         with self.assertRaises(QueueError) as refused:
             echo.enqueue_many([("x" * 524_276,), ([0] * 100_000,), (3,)])

@@ -12,6 +12,7 @@ from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from typing import Any, Generic, ParamSpec, Protocol, TypeVar, overload
 
 from ._address import Address
+from ._arguments import Parameters
 from ._backlog import Backlog
 from ._client import JOBS_PER_WRITE, Exchange, QueueError, accepted, frame
 from ._commit import DeferredJob
@@ -87,6 +88,7 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
         self.name, self._app, self._function = name, app, function
         # A decorator may supply arguments of the function that it wraps.
         self._signature = signature_of(function)
+        self._parameters = Parameters(name, self._signature)
         self._is_async = inspect.iscoroutinefunction(function)
         self._storable: Callable[[Any], Any] = lambda result: result
         self._ends_in_memory: Callable[[Message, BaseException | None], None] = lambda *_: None
@@ -230,18 +232,7 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
 
     def _request(self, args: Sequence[Any], kwargs: Mapping[str, Any], **members: object) -> bytes:
         """A job stores its arguments by name, as `varve job add` and Tay's SDK do."""
-        try:
-            bound = self._signature.bind(*args, **kwargs)
-        except TypeError as error:
-            raise TypeError(f"{self.name}: {error}") from None
-        named: Message = {}
-        for name, value in bound.arguments.items():
-            if self._signature.parameters[name].kind is not inspect.Parameter.VAR_KEYWORD:
-                named[name] = value
-            elif taken := value.keys() & self._signature.parameters.keys() - {name}:
-                raise TypeError(f"{self.name}: the keyword {taken.pop()} names another parameter")
-            else:
-                named.update(value)
+        named = self._parameters.by_name(args, kwargs)
         if self._types is not None:
             named = self._types.encode_arguments(named)
         check_arguments(self.name, named)
@@ -267,12 +258,7 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
                 named = self._types.decode_arguments(named)
             except TypeError as error:
                 raise self._misfit(error) from None
-        args: list[Any] = []
-        for name, parameter in self._signature.parameters.items():
-            if name not in named or parameter.kind > parameter.VAR_POSITIONAL:
-                break
-            value = named.pop(name)
-            args += value if parameter.kind is parameter.VAR_POSITIONAL else [value]
+        args = self._parameters.take_positional(named)
         try:
             return self._function(*args, **named)
         except TypeError:

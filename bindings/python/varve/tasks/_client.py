@@ -169,4 +169,9 @@ class Connection:
 
     def exchange(self, frames: Sequence[bytes]) -> list[Message]:
         self.send(frames)
+        if len(frames) == 1 and not self.unread:  # most replies arrive whole, and need no buffer
+            part = self.socket.recv(_RECEIVE_BYTES)
+            if len(part) == 4 + int.from_bytes(part[:4], "big"):
+                return [unframe(part)]
+            self.unread += part
         return [self.receive() for _ in frames]

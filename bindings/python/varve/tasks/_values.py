@@ -61,8 +61,9 @@ def check_json(name: str, value: Any, depth: int = 1) -> int:
 
 
 def check_arguments(task: str, named: Message) -> None:
-    size = 5 + sum(check_json("a name", name) + check_json(f"{name} of {task}", value, 2)
-                   for name, value in named.items())
+    size = 5
+    for name, value in named.items():
+        size += 5 + len(name.encode()) + check_json(f"{name} of {task}", value, 2)
     if size > _ALWAYS_STORED_BYTES and len(encode(named)) > _MAX_ARGUMENT_JSON_BYTES:
         raise ValueError(f"the arguments of {task} exceed 512 KiB of JSON; {REFERENCE_ADVICE}")
 

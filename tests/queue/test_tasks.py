@@ -43,6 +43,9 @@ def fail(how):
     raise GiveUp("declined") if how == "give up" else KeyError("\\udc80")
 once = app.task(name="once")(fail)
 thrice = app.task(name="thrice", retries=2, backoff=0.01)(fail)
+app.queue("slow", backoff=3600)
+capped = app.task(name="capped", queue="slow", retries=1, max_backoff=0.01)(fail)
+unhurried = app.task(name="unhurried", queue="slow", retries=1, max_backoff=7200)(fail)
 patient = app.task(name="patient", retries=1, backoff=3 * 86400)(fail)
 
 @app.task
@@ -249,6 +252,15 @@ class Tasks(Application):
         self.assertRaises(TimeoutError, handle.result, 0)
         self.job("retry", handle.id)
         self.failure(handle)
+
+    def test_a_tasks_max_backoff_limits_the_backoff_of_its_queue(self):
+        self.worker()
+        capped, unhurried = self.shop.capped.enqueue("capped"), self.shop.unhurried.enqueue("other")
+        self.failure(capped)
+        self.assertEqual(self.notes()["capped"], 2)
+        until(lambda: unhurried.state() == "retryable")
+        job = unhurried.info()
+        self.assertAlmostEqual(job.eligible_at - job.attempted_at, 3_600_000, delta=600_000)
 
     def test_bulk_jobs_leave_a_slot_free_and_a_stop_finishes_only_the_running_one(self):
         for kind in "--threads", "--processes":

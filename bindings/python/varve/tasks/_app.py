@@ -45,6 +45,7 @@ _Calls = Iterable[tuple[Any, ...] | Mapping[str, Any]]
 _DiscardHook = Callable[[CurrentJob, dict[str, Any], BaseException], object]
 _MAX_RETRIES = 65_534
 MAX_ASYNC_JOBS = 65_535
+_MAX_BACKOFF_MS = 86_400_000  # of a task that has only a backoff
 _JITTER = 0.1  # so that jobs which failed together do not return together
 _LIKE_ADDRESS = re.compile(r"[A-Za-z][A-Za-z+]*://.*|[\w.-]+:\d+")
 _MIN_LEASE_SECONDS, _MAX_LEASE_SECONDS = 2, 3600
@@ -82,7 +83,7 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
     name: str
 
     def __init__(self, app: App, function: Callable[P, R_co], name: str, queue: str, retries: int,
-                 backoff_ms: int | None, max_backoff_ms: int, timeout_ms: int,
+                 backoff_ms: int | None, max_backoff_ms: int | None, timeout_ms: int,
                  schedule: Message | None) -> None:
         functools.update_wrapper(self, function)
         self.name, self._app, self._function = name, app, function
@@ -279,12 +280,14 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
                          "parameters have changed, let it accept these too, restart the "
                          f"workers, and run `{retry}`")
 
-    def _terms(self, attempt: int) -> Message:
+    def _terms(self, order: Message) -> Message:
         """Sent when a run starts, so that the options also hold for a job from another producer."""
-        wait = self._backoff_ms
+        attempt, wait, most = order["attempt"], self._backoff_ms, self._max_backoff_ms
         if wait is not None:
-            wait = min(wait << attempt - 1, max(wait, self._max_backoff_ms))
+            wait = min(wait << attempt - 1, max(wait, _MAX_BACKOFF_MS if most is None else most))
             wait += round(wait * _JITTER * random.random())
+        elif most is not None and order.get("backoff_ms", 0) > most:  # which is the queue's
+            wait = most
         return {"timeout_ms": self._timeout_ms, "retry_in_ms": wait,
                 "last": attempt > self._retries}
 
@@ -353,15 +356,15 @@ class App:
 
     @overload
     def task(self, /, *, name: str | None = ..., queue: str = ..., retries: int = ...,
-             backoff: Duration | None = ..., max_backoff: Duration = ..., timeout: Duration = ...,
-             cron: str | None = ..., every: Duration | None = ...,
+             backoff: Duration | None = ..., max_backoff: Duration | None = ...,
+             timeout: Duration = ..., cron: str | None = ..., every: Duration | None = ...,
              timezone: str = ..., at_most_once: bool = ...,
              typed: bool | None = ..., lock: str | None = ...,
              expires: Duration | None = ...) -> _Decorator: ...
 
     def task(self, function: Callable[..., Any] | None = None, /, *, name: str | None = None,
              queue: str = "default", retries: int = 0, backoff: Duration | None = None,
-             max_backoff: Duration = 86_400, timeout: Duration = 3600, cron: str | None = None,
+             max_backoff: Duration | None = None, timeout: Duration = 3600, cron: str | None = None,
              every: Duration | None = None, timezone: str = "UTC",
              at_most_once: bool = False, typed: bool | None = None, lock: str | None = None,
              expires: Duration | None = None) -> Any:
@@ -384,7 +387,8 @@ class App:
             task: Task[Any, Any] = Task(
                 self, decorated, name or _name_of(decorated), queue, retries,
                 None if backoff is None else milliseconds("backoff", backoff),
-                milliseconds("max_backoff", max_backoff), limit_ms, schedule)
+                None if max_backoff is None else milliseconds("max_backoff", max_backoff),
+                limit_ms, schedule)
             task._options.update(expiry)
             if lock is not None:
                 task._lock = LockPattern(lock, task.name, task._signature)

@@ -299,7 +299,7 @@ class Slot:
 
     def start_report(self, seat: int, order: Message, task: Task[Any, Any]) -> bytes:
         self.crew.count_job()
-        terms = task._terms(order["attempt"])
+        terms = task._terms(order)
         _SEATED.pack_into(self.crew.seated, seat * _SEATED.size, order["job_id"].encode(),
                           order["started_at"], threading.get_ident(),
                           -1 if terms["retry_in_ms"] is None else terms["retry_in_ms"],

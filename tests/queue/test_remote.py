@@ -246,9 +246,9 @@ class Remote(Application):
         shop.hold_gil.enqueue(SHORT_LEASE + 2).result(PATIENCE_S)
         self.assertEqual(self.notes()["began"], 1)
 
-    def check_that_it_is_stopped_first(self, task, arguments, options, fault):
+    def check_that_it_is_stopped_first(self, task, arguments, options, fault, lock=None):
         """A local worker takes the job over, and fails if the first run still has the lock."""
-        job = getattr(self.shop(f"lease={SHORT_LEASE}"), task).enqueue(*arguments)
+        job = getattr(self.shop(f"lease={SHORT_LEASE}"), task).using(lock=lock).enqueue(*arguments)
         worker = self.worker(*options)
         self.await_note("began")
         self.write("local.py", f"{IMPORTS}app = App('jobs'){TASKS}"
@@ -257,6 +257,7 @@ class Remote(Application):
         fault(worker)
         App("jobs").job(job.id).result(PATIENCE_S)
         self.assertEqual(self.notes()["began"], 2)
+        return worker
 
     def stall(self, _):
         self.proxy.stall()
@@ -277,8 +278,13 @@ class Remote(Application):
 
         self.check_that_it_is_stopped_first("alone", [False], ["--processes", "1"], freeze)
 
+    def test_a_thread_with_a_lock_ends_with_its_process_before_its_lease_does(self):
+        worker = self.check_that_it_is_stopped_first("alone", [False], [], self.stall, lock="k")
+        self.await_log("a job with a lock would outlive its lease")
+        self.assertIsNone(worker.poll())  # it has replaced itself
+
     def test_an_async_job_in_a_thread_is_cancelled_before_its_lease_ends(self):
-        self.check_that_it_is_stopped_first("aalone", [], [], self.stall)
+        self.check_that_it_is_stopped_first("aalone", [], [], self.stall, lock="k")
 
     def test_an_async_job_on_the_loop_is_cancelled_before_its_lease_ends(self):
         self.check_that_it_is_stopped_first("aalone", [], ["--async-jobs", "2"], self.stall)

@@ -28,11 +28,12 @@ class _Run(NamedTuple):
     deadline: float  # these two by time.monotonic()
     hangs_at: float
     execution_id: str
+    has_lock: bool
 
 
 class Leftovers:
     """For one thread at a time. Other threads and processes may call only `are_hung`,
-    `are_overdue` and bool()."""
+    `are_overdue` and bool(), and other threads `locked_runs`."""
 
     def __init__(self) -> None:
         self._runs: list[_Run] = []
@@ -56,6 +57,11 @@ class Leftovers:
         return any(not call.waiter.cancelled() and not call.future.done()
                    for run in self._runs if now < run.deadline for call in run.calls)
 
+    def locked_runs(self) -> set[str]:
+        """The execution ids of those whose job has a lock, and whose calls continue."""
+        return {run.execution_id for run in self._runs
+                if run.has_lock and not all(call.future.done() for call in run.calls)}
+
     def keep_only(self, runs: list[_Run]) -> None:
         self._runs = runs
         self._hang_at[0] = min((run.hangs_at for run in runs), default=0)
@@ -69,7 +75,7 @@ class Leftovers:
                         "; any retry of the job waits until that ends" if release else "")
         hangs_at = (time.monotonic() if release else deadline) + HUNG_SECONDS
         self.keep_only([*self._runs, _Run(list(outcome.calls), release, deadline, hangs_at,
-                                          order["execution_id"])])
+                                          order["execution_id"], bool(order.get("lock")))])
 
     def stop(self, execution_id: str) -> None:
         """From now on, that run counts as past its timeout."""

@@ -207,6 +207,7 @@ class Slot:
         self._released = 0  # the reports which that thread has sent meanwhile
         self.retires = shared_numbers(1)  # a Retirement if its process is to end; else 0
         self.reporters: dict[str, Reporter] = {}  # of the running jobs, by execution id
+        self._locked: set[str] = set()  # those of these ids whose job has a lock
         # By time.monotonic(), while a job waits because one must run alone; else 0.
         self.kept_waiting_since = shared_numbers(1)
         self.address: Destination = crew.app._address  # on another machine, that of the Relay
@@ -222,6 +223,10 @@ class Slot:
         """From another thread of its process, which has closed the slot's connection."""
         if (revocation := self._revocation) and not revocation.done():
             revocation.set_result(None)
+
+    def locked_runs(self) -> set[str]:
+        """For any thread of its process: the runs that are at work for a job with a lock."""
+        return self._locked.copy() | self.leftovers.locked_runs()
 
     def is_overdue(self) -> bool:
         """Whether a run is past its timeout, and ending the process would interrupt no other."""
@@ -314,10 +319,13 @@ class Slot:
     def reporting(self, order: Message) -> Iterator[Reporter]:
         """The heartbeats carry the run's progress meanwhile."""
         self.reporters[order["execution_id"]] = reporter = Reporter()
+        if order.get("lock"):
+            self._locked.add(order["execution_id"])
         try:
             yield reporter
         finally:
             del self.reporters[order["execution_id"]]
+            self._locked.discard(order["execution_id"])
 
     def heartbeats(self) -> list[bytes]:
         """One for each run that has made progress, or else a plain one."""

@@ -39,6 +39,8 @@ _RETRY_SECONDS = 2  # between the starts of a process whose lifespan fails
 # For the threads that jobs have left in a worker that replaces itself; no job runs meanwhile.
 _REPLACEMENT_SECONDS = 2
 _RESULT_PATIENCE_SECONDS = 3  # in which a stand-in has usually taken a stopping worker's results
+# Parts of a lease, of whose last tenth they leave the rest to the kernel (_timed_lease.py).
+_CANCELLATION_PART, _LAST_WORDS_PART = 0.04, 0.01
 _FAILING = "a process cannot start, because its lifespan fails; the log has the error"
 _LOST = "a process is being replaced, because its lifespan has ended; the log has the error"
 
@@ -130,9 +132,28 @@ class Worker:
         if isinstance(child := self._running.get(slot), Child):
             child.kill("its lease has ended")
         else:
+            if locked := slot.locked_runs():
+                timer = threading.Timer(self._app._lease_seconds * _CANCELLATION_PART,
+                                        self._end_locked_runs, [slot, locked])
+                timer.daemon = True
+                timer.start()
             slot.revoke()
             log.error("a lease has ended, so its jobs run again; async functions are cancelled, "
-                      "but only --processes can stop a plain one")
+                      "but a plain one continues in its thread, unless its job has a lock")
+
+    def _end_locked_runs(self, slot: Slot, locked: set[str]) -> None:
+        """The server is about to give their locks to other jobs. No cleanup may delay this."""
+        if not locked & slot.locked_runs():
+            return
+        signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)  # until the successor can handle them
+        # A job may hold the lock of a log handler.
+        report = threading.Thread(daemon=True, target=log.error, args=[
+            "a job with a lock would outlive its lease, so this process ends with all its jobs"])
+        report.start()
+        report.join(self._app._lease_seconds * _LAST_WORDS_PART)
+        if self._crew.was_signalled:
+            os._exit(1)
+        self._command.run_again()
 
     def _start(self, slot: Slot, retired: bool = False) -> Any:
         if isinstance(previous := self._running.get(slot), Child):

@@ -10,12 +10,13 @@
     greet.enqueue("Ada").result(timeout=10)
 
 `python -m varve.tasks MODULE` runs the jobs."""
-from ._app import App, Task
+from ._app import App
 from ._client import QueueError
 from ._handle import JobFailed, JobHandle
 from ._info import Attempt, JobInfo
 from ._job import CurrentJob, GiveUp, RetryLater, current_job
 from ._progress import Progress, report_progress
+from ._task import Task
 
 lazy from ._testing import MemoryJob, MemoryQueue
 

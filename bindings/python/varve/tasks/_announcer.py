@@ -10,11 +10,12 @@ import time
 from collections.abc import Callable
 from typing import Any, Protocol
 
-from ._app import App, Task
+from ._app import App
 from ._client import frame
 from ._info import ENDED
 from ._log import log
 from ._run import call_discard_hooks
+from ._task import Task
 from ._values import Message
 
 _RUN = struct.Struct("32sd")  # a job's id, and milliseconds since 1970 at the start of its run

@@ -10,10 +10,11 @@ import contextlib
 import time
 
 from ._client import RECONNECT_SECONDS, accepted
+from ._crew import Crew
 from ._leftovers import shared_numbers
 from ._link import Link
 from ._run import LoopRunner, arun
-from ._slot import BEAT_SECONDS, CLEANUP_SECONDS, GRACE_SECONDS, Crew, Slot
+from ._slot import BEAT_SECONDS, CLEANUP_SECONDS, GRACE_SECONDS, Slot
 from ._values import Message
 
 BLOCKED_SECONDS = 5  # a loop that has not turned for so long is reported

@@ -18,10 +18,11 @@ from typing import NoReturn
 
 from ._client import not_inherited, process_name
 from ._contexts import enter_lifespans
+from ._crew import Crew, Retirement
 from ._flush import flush_logging, flush_reports
 from ._leftovers import shared_numbers
 from ._log import log
-from ._slot import Crew, Retirement, Slot, start_heartbeats
+from ._slot import Slot, start_heartbeats
 
 WATCH_SECONDS = 0.1
 # A first stack is taken so long before a timeout, so that it is stored with the failure.

@@ -17,10 +17,11 @@ from ._info import real_attempt
 from ._job import CurrentJob, GiveUp, RetryLater, job_deadline, running_job
 from ._log import log
 from ._progress import Reporter, current_reporter
+from ._task import Task
 from ._traces import MAX_ERROR_BYTES, traceback_text
 from ._values import Message, check_json, encode
 
-lazy from ._app import App, Task
+lazy from ._app import App
 
 _MAX_RESULT_BYTES = 512 << 10  # the server's limit
 # After a shorter run, looking for a cancellation would cost much and find little.

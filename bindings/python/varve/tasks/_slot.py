@@ -11,24 +11,16 @@ its process is to be replaced."""
 import asyncio
 import concurrent.futures
 import contextlib
-import enum
-import itertools
 import mmap
-import os
-import resource
-import select
-import signal
-import struct
 import threading
 import time
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from ._address import Destination
-from ._announcer import Announcer, Framework
-from ._app import App, Task
-from ._calls import JobThread, SharedLoop, new_loop
+from ._calls import new_loop
 from ._client import RECONNECT_SECONDS, Connection, QueueError, accepted, frame
+from ._crew import LABEL, SEATED, Crew, Retirement
 from ._job import CurrentJob
 from ._leftovers import Leftovers, shared_numbers
 from ._link import Link, Report
@@ -36,25 +28,15 @@ from ._log import log
 from ._offspring import Offspring
 from ._progress import Reporter
 from ._run import Outcome, RevocableRunner, Runner, run
+from ._task import Task
 from ._values import Message
 
 GRACE_SECONDS = 0.5  # in which a slot can report a run that has just timed out
 CLEANUP_SECONDS = 5  # in which an async function can handle its cancellation
 BEAT_SECONDS = 0.5  # the server takes a slot for frozen after four times as long
 _LEFTOVER_POLL_SECONDS = 0.1
-_SIGNAL_SECONDS = 2  # by which the main thread may see Ctrl-C later than a task's program does
-_LABEL = struct.Struct("256s")  # a job's id and task, for the log
-_SEATED = struct.Struct("32sQQq?")  # see Seated
 _MAX_NAMED_JOBS = 10
 _HEARTBEAT = frame("heartbeat")
-
-
-class Retirement(enum.IntEnum):
-    """Why a process is replaced."""
-
-    HUNG_WORK = 1
-    MAX_JOBS = 2
-    LOST_LIFESPAN = 3
 
 
 class Seated(NamedTuple):
@@ -87,105 +69,6 @@ class _Revocation:
     def close(self) -> None:
         with self._lock:
             self._link = None
-
-
-class Crew:
-    """What the slots of a worker share."""
-
-    def __init__(self, app: App, framework: Framework | None, queues: list[str] | None,
-                 seats: int, in_processes: bool, max_jobs: int | None) -> None:
-        self.app, self.framework, self.queues = app, framework, queues
-        self.in_processes, self.max_jobs = in_processes, max_jobs
-        # Each process has its own copy of these three.
-        self.own_slots: Sequence[Slot] = ()
-        self.retirement: Retirement | None = None
-        self._job_numbers = itertools.count(1)
-        # When each seat's run times out, by time.monotonic(); 0 while the seat is free.
-        self.deadlines = shared_numbers(seats)
-        self.announcer = Announcer(app, framework, self.deadlines)
-        self.labels = mmap.mmap(-1, _LABEL.size * seats)
-        self.seated = mmap.mmap(-1, _SEATED.size * seats)
-        self.stop_reader, self._stop_writer = os.pipe()  # readable once the worker is to stop
-        self._is_stopping = shared_numbers(1)  # the same fact, without a system call
-        self._gives_up = shared_numbers(1)
-        self.starts_stand_in: Callable[[], bool] = lambda: False  # whether the worker could
-        self.was_signalled = self.got_ctrl_c = False  # only in the worker's own process
-        self._has_terminal = os.isatty(0) or os.isatty(2)
-        self.missing: set[str] = set()  # the tasks whose failed import was logged
-        self._turn = threading.Lock()  # of the slot that starts a job next
-        self._alone = False  # the job that started last must have no company
-        self.loop = SharedLoop(JobThread)
-
-    def wait(self, seconds: float, connection: Connection | None = None) -> tuple[bool, bool]:
-        """Until the worker is to stop or the connection is readable; returns these two facts."""
-        waiting = select.poll()
-        waiting.register(self.stop_reader, select.POLLIN)
-        if connection is not None:
-            waiting.register(connection.socket, select.POLLIN)
-        ready = dict(waiting.poll(seconds * 1000))
-        return ready.pop(self.stop_reader, None) is not None, bool(ready)
-
-    def stop(self) -> None:
-        self._is_stopping[0] = 1
-        os.write(self._stop_writer, b"x")
-
-    def give_up(self) -> None:
-        """The results that no server has taken are to be dropped."""
-        self._gives_up[0] = 1
-
-    def gives_up(self) -> bool:
-        return bool(self._gives_up[0])
-
-    def stops_within(self, seconds: float) -> bool:
-        return self.wait(seconds)[0] if seconds else bool(self._is_stopping[0])
-
-    def is_exiting(self) -> bool:
-        """False for a worker with threads that stops only to replace itself."""
-        is_replaced = self.retirement and not self.in_processes and not self.was_signalled
-        return not is_replaced and self.stops_within(0)
-
-    def retire(self, reason: Retirement) -> None:
-        """From any thread: the calling process takes no further job, and is replaced."""
-        self.retirement = max(reason, self.retirement or reason)
-        for slot in self.own_slots:
-            slot.retires[0] = self.retirement
-
-    def count_job(self) -> None:
-        if next(self._job_numbers) == self.max_jobs:
-            self.retire(Retirement.MAX_JOBS)
-
-    def turn(self, slot: Slot, seat: int, alone: bool,
-             seconds: float) -> Generator[float]:
-        """Yields pauses until the job may start, and then sets its deadline. A job that may have
-        crashed a worker shares its process with no other, so that the next crash is charged only
-        to it. A run that is past its timeout is not waited for."""
-        company = slot.deadlines if self.in_processes else self.deadlines
-        while not self._turn.acquire(blocking=not slot.is_async):
-            yield RECONNECT_SECONDS
-        try:
-            while (alone or self._alone) and max(company) > time.monotonic():
-                slot.kept_waiting_since[0] = slot.kept_waiting_since[0] or time.monotonic()
-                yield RECONNECT_SECONDS
-            self._alone = alone
-            self.deadlines[seat] = time.monotonic() + seconds
-        finally:
-            slot.kept_waiting_since[0] = 0
-            self._turn.release()
-
-    def watch_for_ctrl_c(self) -> Callable[[BaseException], bool]:
-        """A terminal also sends Ctrl-C to the programs that tasks have started. The function
-        returns whether that can explain an error: it came, and a child process has ended."""
-        def explains(error: BaseException) -> bool:
-            if getattr(error, "returncode", 0) in (-signal.SIGINT, 128 + signal.SIGINT):
-                self.stops_within(_SIGNAL_SECONDS)
-            if resource.getrusage(resource.RUSAGE_CHILDREN) == before:
-                return False
-            if not self.in_processes and self._has_terminal:
-                self.stops_within(_SIGNAL_SECONDS / 4)  # shorter, as any such failure pays it
-            return self.got_ctrl_c
-
-        before = resource.getrusage(resource.RUSAGE_CHILDREN)
-        return explains
 
 
 class Slot:
@@ -234,19 +117,19 @@ class Slot:
 
     def describe_jobs(self) -> str:
         """Those that the slot's process runs, or ran when it died."""
-        labels = [_LABEL.unpack_from(self.crew.labels, seat * _LABEL.size)[0]
+        labels = [LABEL.unpack_from(self.crew.labels, seat * LABEL.size)[0]
                   for seat in self.seats if self.crew.deadlines[seat]]
         text = b", ".join(label.rstrip(b"\0") for label in labels[:_MAX_NAMED_JOBS])
         more = len(labels) - _MAX_NAMED_JOBS
         return (text.decode(errors="replace") or "no job") + f" and {more} more" * (more > 0)
 
     def seated(self, seat: int) -> Seated | None:
-        job_id, *rest = _SEATED.unpack_from(self.crew.seated, seat * _SEATED.size)
+        job_id, *rest = SEATED.unpack_from(self.crew.seated, seat * SEATED.size)
         run = Seated(job_id.decode(), *rest)
         return run if run.thread and self.crew.deadlines[seat] else None
 
     def vacate(self, seat: int) -> None:
-        _SEATED.pack_into(self.crew.seated, seat * _SEATED.size, b"", 0, 0, 0, False)
+        SEATED.pack_into(self.crew.seated, seat * SEATED.size, b"", 0, 0, 0, False)
 
     def owes_announcements(self) -> bool:
         return any(map(self.crew.announcer.owes, self.seats))
@@ -305,12 +188,12 @@ class Slot:
     def start_report(self, seat: int, order: Message, task: Task[Any, Any]) -> bytes:
         self.crew.count_job()
         terms = task._terms(order)
-        _SEATED.pack_into(self.crew.seated, seat * _SEATED.size, order["job_id"].encode(),
+        SEATED.pack_into(self.crew.seated, seat * SEATED.size, order["job_id"].encode(),
                           order["started_at"], threading.get_ident(),
                           -1 if terms["retry_in_ms"] is None else terms["retry_in_ms"],
                           terms["last"])
         if self.crew.in_processes:
-            _LABEL.pack_into(self.crew.labels, seat * _LABEL.size,
+            LABEL.pack_into(self.crew.labels, seat * LABEL.size,
                              f"job {order['job_id']} ({task.name})".encode())
         self.crew.announcer.expect(seat, order)
         return Report.of("started", order, terms)

@@ -24,9 +24,10 @@ from ._job import CurrentJob, current_job
 from ._log import log
 from ._progress import Reporter
 from ._run import LoopRunner, Outcome, Runner, arun, call_discard_hooks, run
+from ._task import Task
 from ._values import Message
 
-lazy from ._app import App, Task
+lazy from ._app import App
 
 _CALL_SECONDS = 10
 _KEPT_ATTEMPTS = 10

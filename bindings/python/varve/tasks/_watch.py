@@ -9,10 +9,11 @@ from typing import Any
 
 from . import _run
 from ._control import Control
+from ._crew import Retirement
 from ._log import log
 from ._loop import LoopSlot
 from ._process import EARLY_SECONDS, Child
-from ._slot import CLEANUP_SECONDS, Retirement, Seated, Slot
+from ._slot import CLEANUP_SECONDS, Seated, Slot
 from ._traces import dumped_frames, stack_text
 
 _Frames = list[tuple[str, int, str]]

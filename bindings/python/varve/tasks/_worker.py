@@ -24,13 +24,14 @@ from ._app import MAX_ASYNC_JOBS, App
 from ._calls import JobThread
 from ._client import RECONNECT_SECONDS, QueueError
 from ._control import Control
+from ._crew import Crew, Retirement
 from ._health import Health
 from ._log import PrintableFormatter, log
 from ._loop import LoopSlot
 from ._process import (SIGNALS, THREAD_SECONDS, WATCH_SECONDS, Child, Command, Life, join_threads,
                        leave_terminal, limit_threads, reset_signals)
 from ._servers import TemporaryServer, stand_in_for
-from ._slot import Crew, Retirement, Slot
+from ._slot import Slot
 from ._watch import Watch
 
 lazy from ._relay import Relay  # which needs ssl

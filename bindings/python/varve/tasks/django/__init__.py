@@ -21,13 +21,13 @@ from django.core.exceptions import ImproperlyConfigured
 from django.db import close_old_connections, connections
 from django.utils.module_loading import import_string
 
-from .._app import Task
 from .._client import QueueError, accepted
 from .._commit import DeferredJob
 from .._contexts import check_factory
 from .._handle import failure_of
 from .._info import real_attempt
 from .._job import current_job
+from .._task import Task
 from .._terms import LockPattern
 from .._testing import running_loop
 from .._values import Duration, Message, signature_of

@@ -108,7 +108,8 @@ class Reconcile {
     Database::Texts cut;
     for (const auto& [did, last] : changes.cuts) {
       cut.push_back(did);
-      if (last.reset_us > recent_us_) {
+      const auto& missed = load_.session.missed;
+      if (last.reset_us > recent_us_ || (missed && missed->interrupts_resync(did))) {
         resyncing_.push_back(did);
       }
     }
@@ -204,7 +205,9 @@ class Reconcile {
         const auto one = last.find(stored_key(
             is_cut ? change.did : row.batch->columns[store::k_feed_uri].bytes(row.row), scratch));
         if (one != last.end()) {
-          one->second = {change.seq, change.witnessed_at};
+          // A record is in doubt after a put only if a filter excludes it, and a new filter wins.
+          const bool is_excluded = change.is_put() && load_.has_other_filters;
+          one->second = {is_excluded ? UINT64_MAX : change.seq, change.witnessed_at};
         }
       }
       return {};
@@ -245,11 +248,11 @@ class Reconcile {
       return load_.refresh(at, rows, seen, &difference);
     }));
     VARVE_TRY(Result<void>(load_.damage));
-    if (!load_.removes_absent_rows && !load_.has_other_filters) {
+    if (!load_.removes_absent_rows) {
       VARVE_TRY(spare_later_rows(at));
       VARVE_TRY(Result<void>(load_.damage));  // it also reads the blocks of other collections
     }
-    // A recent resync may continue, so its rows wait as they do in the feed.
+    // A resync may continue, or have its rest in a gap, so its rows wait as they do in the feed.
     const std::string open = doubted(table) + " and did " + is_key_;
     if (!run_.options.dry_run) {
       VARVE_TRY(database_.for_keys(base::format("insert into {} select *{} on conflict do nothing",

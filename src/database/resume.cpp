@@ -236,6 +236,7 @@ Result<bool> resume_with_keeper(DatabaseSession& session, std::optional<model::C
     missed.renew_request();  // the database was restored
   }
   VARVE_TRY(recall_last_events(session, *cursor));
+  missed.begin_session();
   model::Snapshot snapshot;
   VARVE_ASSIGN(const auto log, session.run.feed.view(snapshot));
   VARVE_ASSIGN(model::LogExtent extent, model::read_extent(*log));

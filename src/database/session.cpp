@@ -16,6 +16,7 @@ Result<LoadLimits> DatabaseSession::meet(const GapOccasion& occasion) {
   const DatabaseFacts facts{.ledger = gaps,
                             .can_fetch = missed.has_value(),
                             .read_us = missed ? missed->read_us() : std::nullopt,
+                            .earlier_read_us = missed ? missed->earlier_read_us() : std::nullopt,
                             .committed_us = run.counters.last_time_us,
                             .trust = run.options.trust,
                             .allows_gaps = run.options.source.allow_gap,
@@ -141,7 +142,11 @@ Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
   bool has_closed_gap = false;
   if (missed) {
     const std::size_t open_gaps = missed->open_gaps();
-    VARVE_TRY(missed->write(cursor));
+    VARVE_ASSIGN(const auto corrected_since_us, missed->write(cursor));
+    if (corrected_since_us) {
+      gaps.note_corrections_since(*corrected_since_us);
+      VARVE_TRY(gaps.write());
+    }
     has_closed_gap = missed->open_gaps() < open_gaps;
   }
   if (new_gaps != 0 || has_closed_gap) {

@@ -56,6 +56,12 @@ class GapCase {
     if (has("was-missed") || has("was-kept")) {
       ledger_.note(gap_, has("was-kept") ? GapState::kept : GapState::missed);
     }
+    if (has("was-unread")) {
+      ledger_.note(gap_, GapState::unread);
+    }
+    if (has("refetched")) {
+      gap_.state = model::Gap::State::refetched;
+    }
     if (has("ahead")) {
       ledger_.note_ahead_until(120);
     }
@@ -104,6 +110,7 @@ class GapCase {
     const DatabaseFacts facts{.ledger = ledger_,
                               .can_fetch = has("feed"),
                               .read_us = has("feed") && cursor_ ? cursor_->time_us : std::nullopt,
+                              .earlier_read_us = has("restarted") ? cursor_->time_us : std::nullopt,
                               .trust = has("trust-archive")    ? Trust::archive
                                        : has("trust-database") ? Trust::database
                                                                : Trust::neither,
@@ -120,7 +127,9 @@ class GapCase {
       words.emplace_back("removes");
     }
     if (const GapState state = decision.ledger.state_of(gap_); state != GapState::unknown) {
-      words.emplace_back(state == GapState::kept ? "kept" : "missed");
+      words.emplace_back(state == GapState::kept     ? "kept"
+                         : state == GapState::missed ? "missed"
+                                                     : "unread");
     }
     if (const auto ahead_us = decision.ledger.ahead_until_us()) {
       words.push_back(std::format("ahead={}", *ahead_us));
@@ -147,7 +156,7 @@ TEST(GapDecision, OfALoad) {
       {"", "to=9"},
       {"loss", "to=9 missed"},
       {"source", "to=9 missed"},
-      {"feed loss", "to=9 missed fetch=40..70 warn"},
+      {"feed loss", "to=9 unread fetch=40..70 warn"},
       // A new column or table ends at the cursor, and leaves a later loss to the feed.
       {"at=8 column", "to=8"},
       {"at=3 column loss", "to=3"},
@@ -172,7 +181,15 @@ TEST(GapDecision, OfALoad) {
       {"at=8 reconcile loss", "refuse gap"},
       {"at=8 reconcile loss trust-archive", "to=9 removes missed"},
       {"feed at=8 reconcile loss", "to=9 guard=4 kept"},
-      {"feed at=3 reconcile loss", "to=9 missed fetch=40..70 warn"},
+      {"feed at=3 reconcile loss", "to=9 unread fetch=40..70 warn"},
+      // Only a gap of which the database has certainly read nothing leaves a load free.
+      {"feed at=8 reconcile source was-unread", "to=9 removes unread"},
+      {"feed at=8 reconcile source was-missed", "to=9 guard=4 missed"},
+      {"feed at=8 reconcile loss was-missed", "to=9 guard=4 missed"},
+      {"feed at=8 column source was-missed", "to=8 guard=4 incomplete=70 missed"},
+      {"feed at=8 reconcile source was-missed refetched", "to=9 removes missed"},
+      {"feed at=8 reconcile source was-unread ahead", "to=9 guard=8 kept ahead=120"},
+      {"feed at=5 reconcile source", "to=9 guard=4 kept fetch=50..70 warn"},
       // After a restore.
       {"at=8 column restored", "refuse log-went-back"},
       {"at=12 reconcile restored", "to=9 removes warn warn"},
@@ -194,10 +211,10 @@ TEST(GapDecision, OfABreakAtTheCursor) {
       {missing, "at=4 allow-gap", "missed warn"},
       {missing, "at=4 allow-gap ahead", "kept ahead=120 warn"},
       {missing, "at=4 allow-gap was-kept", "kept warn"},
-      {missing, "feed at=4", "missed fetch=40.. warn"},
+      {missing, "feed at=4", "unread fetch=40.. warn"},
       {hole, "at=4", "refuse segment-gap"},
       {hole, "at=4 allow-gap unlisted", "missed warn"},
-      {hole, "feed at=4", "missed fetch=40.. warn"},
+      {hole, "feed at=4", "unread fetch=40.. warn"},
       {hole, "feed at=4 unlisted", "refuse segment-gap"},
       {went_back, "at=4 allow-gap", "refuse log-went-back"},
       {another_store, "at=4 allow-gap", "refuse different-source"},
@@ -213,8 +230,11 @@ TEST(GapDecision, OfANewlyListedGap) {
       {"at=4 source", "missed warn"},
       {"at=8 source", "kept warn"},
       {"at=4 source ahead", "kept ahead=120 warn"},
-      {"feed at=4 source", "missed fetch=40..70 warn"},
-      {"feed at=8 source", "missed fetch=40..70 warn"},
+      {"feed at=4 source", "unread fetch=40..70 warn"},
+      {"feed at=4 source restarted", "unread fetch=40..70 warn"},
+      {"feed at=4 source refetched", "missed fetch=40..70 warn"},
+      {"feed at=8 source", "unread fetch=40..70 warn"},
+      {"feed at=8 source restarted", "missed fetch=40..70 warn"},
       {"feed at=8 source ahead", "kept ahead=120"},
       {"feed at=5 loss", "missed fetch=50..70 warn"},
       {"feed at=8 loss", "kept"},

@@ -17,7 +17,7 @@ void pass_break_and_fetch(GapDecider& decider, const model::Continuity& how) {
   using enum model::Continuity::Kind;
   const DatabaseFacts& facts = decider.facts;
   if (how.kind == missing || (how.kind == hole && how.gap.recorded)) {
-    decider.decision.ledger.note({how.gap, model::GapOrigin::own_loss}, GapState::missed);
+    decider.decision.ledger.note({how.gap, model::GapOrigin::own_loss}, state_of_unread(how.gap));
     decider.miss({facts.read_us.value_or(INT64_MIN), std::nullopt, describe_break(how)});
   } else if (how.kind == hole) {
     decider.decision.refusal = how.error(facts.archive);  // the keeper repairs it first
@@ -46,10 +46,18 @@ Result<void> decide_listed_gap(GapDecider& decider, const NewListedGap& met) {
   KnownGaps& ledger = decider.decision.ledger;
   VARVE_ASSIGN(const model::GapPlace place, met.probe.place(gap));
   if (decider.facts.can_fetch) {
-    // A poll can read past a source's gap before it sees the list, so the cursor shows nothing.
-    const auto read_us =
-        gap.source.empty() || !place.since_us ? decider.facts.read_us : ledger.ahead_until_us();
-    ledger.note(gap, decider.miss_after(read_us.value_or(INT64_MIN), gap, place));
+    // A poll can read past a source's gap before it sees the list, so the cursor shows nothing. In
+    // doubt, its time is both fetched and guarded.
+    const DatabaseFacts& facts = decider.facts;
+    const bool is_by_cursor = gap.source.empty() || !place.since_us;
+    const auto read_us = is_by_cursor ? facts.read_us : ledger.ahead_until_us();
+    const bool is_missed = decider.miss_after(read_us.value_or(INT64_MIN), gap, place);
+    // A gap of no duration stands for the lost rows of a refetch, which the database may have had.
+    const bool is_unread = place.since_us && place.since_us != place.until_us &&
+                           place.since_us >= (is_by_cursor ? facts.read_us : facts.earlier_read_us);
+    ledger.note(gap, !is_missed  ? GapState::kept
+                     : is_unread ? state_of_unread(gap)
+                                 : GapState::missed);
     return {};
   }
   // A gap of no duration stands for the lost rows of a refetch, which the database may have had.
@@ -79,14 +87,14 @@ void GapDecider::miss(const MissedSpan& span) {
   }
 }
 
-GapState GapDecider::miss_after(std::int64_t read_us, const model::LogGap& gap,
-                                const model::GapPlace& place) {
+bool GapDecider::miss_after(std::int64_t read_us, const model::LogGap& gap,
+                            const model::GapPlace& place) {
   if (place.until_us && *place.until_us <= read_us && place.since_us < read_us) {
-    return GapState::kept;
+    return false;
   }
   miss({std::max(place.since_us.value_or(read_us), read_us), place.until_us,
         describe_listed_gap(gap)});
-  return GapState::missed;
+  return true;
 }
 
 void GapDecider::pass(const model::Continuity& how) {

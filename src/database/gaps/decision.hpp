@@ -33,9 +33,10 @@ class ArchiveProbe {
 
 struct DatabaseFacts {
   const KnownGaps& ledger;
-  bool can_fetch = false;                    // a keeper has missed times fetched again
-  std::optional<std::int64_t> read_us = {};  // MissedTimes::read_us(), if it can
-  std::int64_t committed_us = 0;             // the time of this run's last committed event, or 0
+  bool can_fetch = false;                            // a keeper has missed times fetched again
+  std::optional<std::int64_t> read_us = {};          // MissedTimes::read_us(), if it can
+  std::optional<std::int64_t> earlier_read_us = {};  // MissedTimes::earlier_read_us()
+  std::int64_t committed_us = 0;  // the time of this run's last committed event, or 0
   Trust trust = Trust::neither;
   bool allows_gaps = false;  // --allow-gap
   std::string archive = {};  // its path, for errors

@@ -18,11 +18,16 @@ struct GapDecider {
   void report(const std::string& description, std::string_view remedy = "");
   // The same, and it has that time fetched if it can.
   void miss(const MissedSpan& span);
-  // Does so for the part of a listed gap after `read_us`, and returns the gap's state.
-  GapState miss_after(std::int64_t read_us, const model::LogGap& gap, const model::GapPlace& place);
+  // Does so for the part of a listed gap after `read_us`, and returns whether there is one.
+  bool miss_after(std::int64_t read_us, const model::LogGap& gap, const model::GapPlace& place);
   // Passes the break, or refuses.
   void pass(const model::Continuity& how);
 };
+
+// The state of a gap of whose events the database has certainly read none.
+inline GapState state_of_unread(const model::Gap& gap) {
+  return gap.state == model::Gap::State::open ? GapState::unread : GapState::missed;
+}
 
 // See load_decision.cpp.
 Result<void> decide_load(GapDecider& decider, const PlannedLoad& load);

@@ -15,7 +15,8 @@ namespace varve::database {
 
 namespace {
 
-constexpr std::array<std::string_view, 3> k_gap_states{"unknown", "missed", "kept"};
+// By GapState. Every release takes a name that it does not know for "kept".
+constexpr std::array<std::string_view, 4> k_gap_states{"unknown", "unread", "missed", "kept"};
 
 // Only a source's gap keeps its times, which tell it from a later loss with the same numbers. A
 // gap without any bound has only its cause, of which one word is kept: a hash.
@@ -55,7 +56,8 @@ Result<void> GapLedger::read() {
          base::whole_number<std::int64_t>(words[2]), base::whole_number<std::int64_t>(words[3]),
          cause},
         state == k_gap_states[0]   ? GapState::unknown
-        : state == k_gap_states[1] ? GapState::missed
+        : state == k_gap_states[1] ? GapState::unread
+        : state == k_gap_states[2] ? GapState::missed
                                    : GapState::kept};
   }
   if (rows.empty()) {
@@ -93,6 +95,15 @@ void KnownGaps::note(const model::LogGap& gap, GapState state) {
                    word(bounds.until_us), bounds.cause.empty() ? "" : " ", bounds.cause);
   entries_[key] = {bounds, state};
   changed_.insert(key);
+}
+
+void KnownGaps::note_corrections_since(std::int64_t time_us) {
+  for (auto& [key, entry] : entries_) {
+    if (entry.state == GapState::unread && entry.bounds.until_us.value_or(INT64_MAX) > time_us) {
+      entry.state = GapState::missed;
+      changed_.insert(key);
+    }
+  }
 }
 
 std::vector<model::Gap> KnownGaps::possibly_read() const {

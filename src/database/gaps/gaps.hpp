@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What a database knows about its archive's gaps. decision.hpp draws the conclusions.
 //
-// A gap that the database has missed leaves it as ignorant as the archive. In any other gap, the
-// database may have read edits and deletions that the archive has lost, so nothing that the archive
-// says before that gap may override it.
+// A gap of which the database has read nothing leaves it as ignorant as the archive. In any other
+// gap, the database may have read edits and deletions that the archive has lost, so nothing that
+// the archive says before that gap may override it.
 #pragma once
 
 #include <map>
@@ -15,13 +15,20 @@
 
 namespace varve::database {
 
-enum class GapState : std::uint8_t { unknown, missed, kept };
+enum class GapState : std::uint8_t {
+  unknown,
+  unread,  // the database has read none of its events, and none of their corrections
+  missed,  // it may lack some of them, and may have others
+  kept,    // it may have all of them, even those that no refetch brings back
+};
 
 // A plain value, which also knows what it has gained since it was stored.
 class KnownGaps {
  public:
   GapState state_of(const model::LogGap& gap) const;
   void note(const model::LogGap& gap, GapState state);
+  // A fetch has corrected the rows from this time on. A restore can take that from the archive.
+  void note_corrections_since(std::int64_t time_us);
   // The bounds of the noted gaps whose changes the database may have, listed or not.
   std::vector<model::Gap> possibly_read() const;
   // A reconcile can move the cursor back and still keep later changes, or rows of an abandoned

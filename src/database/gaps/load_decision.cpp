@@ -151,7 +151,7 @@ class LoadDecider {
   bool is_behind_database(const model::LogGap& gap, const model::GapPlace& at) const {
     // A reconcile may have moved the cursor back.
     if (ledger_.state_of(gap) == GapState::kept ||
-        (at.since_us && at.since_us < ledger_.ahead_until_us())) {
+        (at.since_us && at.since_us <= ledger_.ahead_until_us())) {
       return true;
     }
     const bool has_bounds = gap.first || gap.since_us || gap.until_us;
@@ -164,6 +164,25 @@ class LoadDecider {
              (at.since_us == cursor_->time_us && at.after < cursor_->last);
     }
     return at.after < cursor_->last;
+  }
+
+  // Whether the database may know more about the gap's time than the archive does.
+  bool may_know_more(const model::LogGap& gap, const model::GapPlace& at) const {
+    if (at.since_us && at.since_us <= ledger_.ahead_until_us()) {
+      return true;
+    }
+    switch (ledger_.state_of(gap)) {
+      case GapState::unread:
+        return false;
+      case GapState::missed:
+        return gap.state != model::Gap::State::refetched;
+      case GapState::kept:
+        return true;
+      case GapState::unknown:
+        break;
+    }
+    const bool has_bounds = gap.first || gap.since_us || gap.until_us;
+    return cursor_ && has_bounds ? at.after < cursor_->last : load_.has_old_table;
   }
 
   Rule rule_of(const model::LogGap& gap, GapState known, bool is_behind) const {
@@ -188,7 +207,10 @@ class LoadDecider {
   Result<GapState> judge(const model::LogGap& gap, const model::GapPlace& at) {
     const GapState known = ledger_.state_of(gap);
     const bool is_behind = is_behind_database(gap, at);
-    const Rule rule = rule_of(gap, known, is_behind);
+    Rule rule = rule_of(gap, known, is_behind);
+    if (facts_.can_fetch) {
+      rule = facts_.trust != Trust::archive && may_know_more(gap, at) ? Rule::guard : Rule::pass;
+    }
     if (rule == Rule::refuse) {
       refusal_ = model::Continuity{Answer::missing, gap}.error(facts_.archive);
       refusal_->message +=
@@ -204,9 +226,13 @@ class LoadDecider {
       guard_up_to(has_rows ? std::max(at.after, gap.last.value_or(0)) : at.after);
     }
     // A compaction may have dropped a row because of a later version, which the gap then took.
-    if (gap.origin == model::GapOrigin::own_loss && !load_.has_other_filters &&
-        facts_.trust != Trust::archive) {
+    if (gap.origin == model::GapOrigin::own_loss && facts_.trust != Trust::archive) {
       limits_.removes_absent_rows = false;
+    }
+    if (facts_.can_fetch) {
+      return rule == Rule::pass          ? state_of_unread(gap)
+             : known == GapState::missed ? known
+                                         : GapState::kept;
     }
     const bool stays_ahead = is_behind && known != GapState::missed &&
                              facts_.trust == Trust::archive && !load_.reconciles;
@@ -238,7 +264,7 @@ class LoadDecider {
     if (!undoes && reached_.time_us < ahead_us) {
       guard_up_to(reached_.last.value_or(0));
     }
-    if (ahead_us && !load_.has_other_filters) {
+    if (ahead_us) {
       limits_.removes_absent_rows = false;
     }
     const bool keeps = limits_.guarded_seq || !limits_.removes_absent_rows;
@@ -298,8 +324,8 @@ class LoadDecider {
     } else if (takes_all_) {  // it moves the cursor, and so passes the gaps in place of the feed
       VARVE_ASSIGN(const std::int64_t since_us, missing_since_us());
       for (const auto& [gap, at, state] : passed_) {
-        const GapState now = decider_.miss_after(since_us, gap, at);
-        ledger_.note(gap, now == GapState::missed ? now : state);
+        decider_.miss_after(since_us, gap, at);
+        ledger_.note(gap, state);
       }
     }
     return {};

@@ -277,8 +277,9 @@ Result<void> MissedTimes::put(const char* table, const Entry& entry,
   return {};
 }
 
-Result<void> MissedTimes::write(const model::Cursor& cursor) {
-  if (const auto since_us = closes_since(cursor)) {
+Result<std::optional<std::int64_t>> MissedTimes::write(const model::Cursor& cursor) {
+  const std::optional<std::int64_t> since_us = closes_since(cursor);
+  if (since_us) {
     VARVE_TRY(close(*since_us));
   }
   if (std::exchange(has_changed_, false)) {
@@ -292,7 +293,7 @@ Result<void> MissedTimes::write(const model::Cursor& cursor) {
     std::erase_if(resyncs_, [&](const auto& one) { return !recent.contains(one.first); });
     VARVE_TRY(put(k_reached_table, {{INT64_MIN, *read_us_}, last_records_, recent}, "read"));
   }
-  return {};
+  return since_us;
 }
 
 void MissedTimes::report() {

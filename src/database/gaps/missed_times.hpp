@@ -33,6 +33,9 @@ class MissedTimes {
 
   // Absent if the database has read nothing, and the keeper has stated no time yet.
   std::optional<std::int64_t> read_us() const { return read_us_; }
+  // The same, at the call of begin_session(). No restore of the archive lies between then and now.
+  std::optional<std::int64_t> earlier_read_us() const { return earlier_read_us_; }
+  void begin_session() { earlier_read_us_ = read_us_; }
   // For events that see() has not had.
   void reach(std::int64_t time_us);
   // Takes each change that is read, in order.
@@ -55,8 +58,9 @@ class MissedTimes {
 
   // Whether write() would change more than the time that was reached.
   bool has_news(const model::Cursor& cursor) const;
-  // Also closes what was fetched up to the cursor, and takes that off varve_gaps.
-  Result<void> write(const model::Cursor& cursor);
+  // Also closes what was fetched up to the cursor, and takes that off varve_gaps. Returns the time
+  // from which a fetch has then corrected the rows.
+  Result<std::optional<std::int64_t>> write(const model::Cursor& cursor);
   // After the commit of write().
   void report();
 
@@ -81,6 +85,7 @@ class MissedTimes {
   const DatabaseOptions& options_;
   std::map<std::string, Entry> entries_;  // by their description in varve_gaps
   std::optional<std::int64_t> read_us_;
+  std::optional<std::int64_t> earlier_read_us_;
   Hashes last_records_;                            // those with the time `read_us_`
   std::map<std::uint64_t, std::int64_t> resyncs_;  // the time of each one's last row
   bool has_moved_ = false;                         // `read_us_` and what belongs to it

@@ -11,17 +11,10 @@
 #include <vector>
 
 #include "database/interface/counters.hpp"
+#include "database/interface/observer.hpp"
 #include "database/interface/options.hpp"
-#include "exports/export.hpp"
 
 namespace varve::database {
-
-class DatabaseObserver : public exports::ExportObserver {
- public:
-  virtual void say(const std::string& text) = 0;
-  // A dry run calls it for each row that the reconcile would remove.
-  virtual void would_remove(const std::string& table, const std::string& uri) = 0;
-};
 
 // Runs until `source.idle_exit`, an error that waiting cannot remove, or base::Interrupted, and
 // returns the worst verdict of what it skipped. The database is consistent however it ends.

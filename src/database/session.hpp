@@ -3,9 +3,11 @@
 // first, and the change feed then continues at the cursor that it returns.
 #pragma once
 
-#include "database/export_database.hpp"
 #include "database/gaps/decision.hpp"
 #include "database/gaps/missed_times.hpp"
+#include "database/interface/counters.hpp"
+#include "database/interface/observer.hpp"
+#include "database/interface/options.hpp"
 #include "database/rows/writer.hpp"
 #include "database/schema/index_plan.hpp"
 

@@ -138,7 +138,7 @@ Result<void> change(kladde::Document<T>& pantry, const std::string& command) {
 template <typename T>
 Result<void> run_document(const std::string& path, const kladde::Migrations<T>& versions) {
   VARVE_ASSIGN(auto pantry,
-               kladde::Document<T>::open_versioned(varve::io::posix_file_system(), path, versions));
+               kladde::Document<T>::open_evolving(varve::io::posix_file_system(), path, versions));
   VARVE_TRY(obey_input([&](const std::string& command) { return change(pantry, command); }));
   return pantry.close();
 }

@@ -20,6 +20,8 @@ from ._leftovers import shared_numbers
 
 lazy from ._slot import Slot
 
+# Between an idle worker's heartbeats and checks. The server takes it for frozen after twice that.
+IDLE_SECONDS = 1
 _SIGNAL_SECONDS = 2  # by which the main thread may see Ctrl-C later than a task's program does
 LABEL = struct.Struct("256s")  # a job's id and task, for the log
 SEATED = struct.Struct("32sQQq?")  # see Seated in _slot.py
@@ -58,6 +60,9 @@ class Crew:
         self.missing: set[str] = set()  # the tasks whose failed import was logged
         self._turn = threading.Lock()  # of the slot that starts a job next
         self._alone = False  # the job that started last must have no company
+        # Those who watch the deadlines sleep while there is none, until the next job wakes them.
+        self._is_dozing, self._alarm = shared_numbers(1), os.eventfd(0, os.EFD_CLOEXEC)
+        self.job_began = threading.Event()  # for the watch of a forked process
         self.loop = SharedLoop(JobThread)
 
     def wait(self, seconds: float, connection: Connection | None = None) -> tuple[bool, bool]:
@@ -68,6 +73,27 @@ class Crew:
             waiting.register(connection.socket, select.POLLIN)
         ready = dict(waiting.poll(seconds * 1000))
         return ready.pop(self.stop_reader, None) is not None, bool(ready)
+
+    def doze(self) -> bool:
+        """For the main thread, while no job runs. Returns whether nothing has happened for
+        IDLE_SECONDS."""
+        waiting = select.poll()
+        for descriptor in self.stop_reader, self._alarm:
+            waiting.register(descriptor, select.POLLIN)
+        self._is_dozing[0] = 1  # first, so that a job is either seen here, or sees this
+        is_busy = any(self.deadlines)
+        ready = dict(waiting.poll(0 if is_busy else IDLE_SECONDS * 1000))
+        self._is_dozing[0] = 0
+        if self._alarm in ready:
+            os.eventfd_read(self._alarm)
+        return not is_busy and not ready
+
+    def _wake_watchers(self) -> None:
+        if self._is_dozing[0]:
+            self._is_dozing[0] = 0
+            os.eventfd_write(self._alarm, 1)
+        if not self.job_began.is_set():
+            self.job_began.set()
 
     def stop(self) -> None:
         self._is_stopping[0] = 1
@@ -93,6 +119,7 @@ class Crew:
         self.retirement = max(reason, self.retirement or reason)
         for slot in self.own_slots:
             slot.retires[0] = self.retirement
+        self._wake_watchers()
 
     def count_job(self) -> None:
         if next(self._job_numbers) == self.max_jobs:
@@ -112,6 +139,7 @@ class Crew:
                 yield RECONNECT_SECONDS
             self._alone = alone
             self.deadlines[seat] = time.monotonic() + seconds
+            self._wake_watchers()
         finally:
             slot.kept_waiting_since[0] = 0
             self._turn.release()

@@ -31,6 +31,7 @@ SIGNALS = (signal.SIGTERM, signal.SIGINT)
 _LEAVE_SECONDS = 10  # for a lifespan, which may be waiting for what a hung function holds
 _START_SECONDS = 5  # in which a lifespan can finish its start after a stop
 THREAD_SECONDS = 20  # in which a thread that a job has left behind can finish
+_ORPHAN_SECONDS = 10  # in which an idle process finds its worker gone, if the lifelines have failed
 _CHILDREN_SECONDS = 1  # in which multiprocessing can close its pools and remove its files
 _end_children = vars(multiprocessing.util)["_exit_function"]  # it joins those that are no daemons
 _START_DIRECTORY = os.getcwd()  # the application may change it
@@ -365,7 +366,11 @@ class Child:
 
     def _watch(self) -> None:
         flushed_for, self._watch_thread[0] = 0.0, threading.get_native_id()
+        job_began = self._slot.crew.job_began
         while os.getppid() == self._parent and not self._has_outlived_lease():
+            job_began.clear()
+            if not any(self._slot.deadlines):
+                job_began.wait(_ORPHAN_SECONDS)
             time.sleep(WATCH_SECONDS)
             if self._has_left[0]:
                 return

@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 from ._address import Destination
 from ._calls import new_loop
 from ._client import RECONNECT_SECONDS, Connection, QueueError, accepted, frame
-from ._crew import LABEL, SEATED, Crew, Retirement
+from ._crew import IDLE_SECONDS, LABEL, SEATED, Crew, Retirement
 from ._job import CurrentJob
 from ._leftovers import Leftovers, shared_numbers
 from ._link import Link, Report
@@ -35,6 +35,7 @@ GRACE_SECONDS = 0.5  # in which a slot can report a run that has just timed out
 CLEANUP_SECONDS = 5  # in which an async function can handle its cancellation
 BEAT_SECONDS = 0.5  # the server takes a slot for frozen after four times as long
 _LEFTOVER_POLL_SECONDS = 0.1
+_LONG_WAIT_SECONDS = 3600
 _MAX_NAMED_JOBS = 10
 _HEARTBEAT = frame("heartbeat")
 
@@ -319,8 +320,10 @@ class Slot:
                 return True
             if output or link.connection.unread or link.has_unsent():
                 return bool(output) and self.crew.stops_within(0)
+            # Only an async lifespan can retire a process while that has no job.
+            pause = IDLE_SECONDS if self.crew.app._has_async_lifespan else _LONG_WAIT_SECONDS
             stops, is_readable = self.crew.wait(
-                _LEFTOVER_POLL_SECONDS if self.leftovers else BEAT_SECONDS, link.connection)
+                _LEFTOVER_POLL_SECONDS if self.leftovers else pause, link.connection)
             if stops or is_readable:
                 return stops
 
@@ -425,7 +428,7 @@ def start_heartbeats(slots: Sequence[Slot]) -> None:
     """For the slots of this process, whose own threads may be inside a task for hours."""
     def beat() -> None:
         while True:
-            time.sleep(BEAT_SECONDS)
+            time.sleep(BEAT_SECONDS if any(slot.reporters for slot in slots) else IDLE_SECONDS)
             for slot in slots:
                 slot.beat()
 

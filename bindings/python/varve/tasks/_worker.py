@@ -336,6 +336,14 @@ class Worker:
             + [f"on {'an event loop' if loops == 1 else f'each of {loops} event loops'} "
                f"({self._app._async_jobs} at once)"] * bool(loops))
 
+    def _pause(self) -> bool:
+        """Until the next round of checks. Returns whether the worker is to stop."""
+        is_settled = (self._control.is_connected() and not self._control.has_news()
+                      and not self._lingering and all(
+                          one.is_alive() and not slot.retires[0] and not slot.leftovers
+                          for slot, one in self._running.items()))
+        return self._crew.stops_within(0 if is_settled and self._crew.doze() else WATCH_SECONDS)
+
     def _supervise(self) -> None:
         if not self._takes_all:
             used = {task._options["queue"] for task in self._app._tasks.values()}
@@ -357,7 +365,7 @@ class Worker:
                      self._describe_slots(), ", ".join(self._options.queues or ["all"]),
                      "all" if self._takes_all else ", ".join(self._app._tasks))
         self._health.started()
-        while not self._crew.retirement and not self._crew.stops_within(WATCH_SECONDS):
+        while not self._crew.retirement and not self._pause():
             self._enforce_timeouts()
             self._replace_ended()
             self._relieve_loops()

@@ -13,6 +13,8 @@ these, and the local rate that they are compared with.
 
 `--only async` measures just this: one worker runs 1,000 async jobs that each wait a second. The
 clock runs from the first enqueue until every result has been read.
+
+`--only costs` measures just the processor times of job_tasks_costs.py.
 """
 import collections
 import contextlib
@@ -27,6 +29,7 @@ import time
 from collections.abc import Iterator
 
 from job_backlog import BATCH, Connection, server
+from job_tasks_costs import measure_costs
 from measure import VARVE, Report, options, scratch_directory
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "tests/queue"))
@@ -196,9 +199,11 @@ def main() -> None:
     parser.add_argument("--paused", type=int, default=1_000_000, help="a multiple of 1,000")
     arguments = parser.parse_args()
     report = Report("job_tasks")
+    if arguments.only in ("", "costs"):
+        measure_costs(report, arguments.rounds)
     if arguments.only in ("", "remote"):
         measure_remote(report, arguments.rounds, arguments.jobs)
-    if arguments.only == "remote":
+    if arguments.only in ("costs", "remote"):
         report.write(arguments.json)
         return
     waits = [async_seconds() for _ in range(arguments.rounds)]
@@ -211,7 +216,7 @@ def main() -> None:
     with scratch_directory() as kept:
         store = pathlib.Path(kept, "jobs")
         fill_paused(store, arguments.paused)
-        with server(str(VARVE), store, "--fair-queues", "--isolate-crashes"):
+        with server(str(VARVE), store):
             report.note("job list of the paused queue", listing_mib(store, arguments.paused), "MiB")
             for _ in range(arguments.rounds):
                 rates.setdefault("varve, with the paused queue", []).append(

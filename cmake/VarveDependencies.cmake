@@ -5,7 +5,7 @@
 #   varve_chosen_modules   all modules that get a target; each is compiled only if something links it
 
 # Debian's package of each library, for the message that lists the missing ones.
-foreach(name cctz cli11 flatbuffers isal lz4 simdjson utf8proc wslay xxhash zstd argon2)
+foreach(name cctz cli11 flatbuffers isal lz4 pq simdjson utf8proc wslay xxhash zstd argon2)
   set(varve_${name}_package lib${name}-dev)
 endforeach()
 set(varve_crypto_package libssl-dev)

@@ -2,8 +2,8 @@
 # Finds the libraries that the modules name, for the build and for the installed package.
 # docs/internals/dependencies.md gives the reason for each.
 
-# A program that links Varve needs nothing of these. libcurl is loaded at the first use of an address.
-set(varve_header_libraries cli11 curl flatbuffers pybind11)
+# A program that links Varve needs nothing of these. libcurl and libpq are loaded at their first use.
+set(varve_header_libraries cli11 curl flatbuffers pq pybind11)
 
 # The names for pkg-config.
 set(varve_argon2_module libargon2)
@@ -79,6 +79,11 @@ macro(varve_find_library name)
     find_package(CURL 7.75 QUIET)
     if(CURL_FOUND)
       varve_define_dependency(curl INTERFACE_INCLUDE_DIRECTORIES "${CURL_INCLUDE_DIRS}")
+    endif()
+  elseif("${name}" STREQUAL "pq")
+    find_path(VARVE_LIBPQ libpq-fe.h PATH_SUFFIXES postgresql pgsql)
+    if(VARVE_LIBPQ)
+      varve_define_dependency(pq INTERFACE_INCLUDE_DIRECTORIES "${VARVE_LIBPQ}")
     endif()
   elseif("${name}" STREQUAL "flatbuffers")
     find_path(VARVE_FLATBUFFERS flatbuffers/flatbuffers.h)

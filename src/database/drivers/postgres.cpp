@@ -257,7 +257,8 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
     return done;
   }
 
-  using Owned = std::unique_ptr<void, void (*)(void*)>;
+  template <class Object>
+  using Owned = std::unique_ptr<Object, void (*)(Object*)>;
   static constexpr const char* k_shown_as = "PostgreSQL";
   static constexpr std::chrono::seconds k_ping_interval{30};
   static constexpr const char* k_begin = "begin isolation level read committed";
@@ -374,17 +375,17 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
     // started just after the first attempt.
     for (int attempt = 0; attempt < 2; ++attempt) {
       connection_.reset(pq_.connect(names.data(), values.data(), 1));
-      if (pq_.status(connection_.get()) == PostgresLibrary::k_connected) {
+      if (pq_.status(connection_.get()) == CONNECTION_OK) {
         return {};
       }
-      const int answer = ping_();
-      if (answer == PostgresLibrary::k_bad_address) {  // libpq's message would quote it
+      const PGPing answer = ping_();
+      if (answer == PQPING_NO_ATTEMPT) {  // libpq's message would quote it
         return fail(ErrorCode::invalid_argument, "url",
                     std::string(access_ == Access::exporter ? "--url" : "-o") +
                         ": libpq rejects the address or one of its settings; expected "
                         "postgresql://[USER@][HOST][:PORT]/DATABASE[?SETTING=VALUE]");
       }
-      if (answer != PostgresLibrary::k_accepts) {
+      if (answer != PQPING_OK) {
         return connection_error();
       }
     }
@@ -425,8 +426,7 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
         base::interruption_point();
         // A proxy answers the keepalives for a server that has vanished.
         if (std::chrono::steady_clock::now() - heard_at > k_ping_interval) {
-          if (ping_() == PostgresLibrary::k_no_response &&
-              ping_() == PostgresLibrary::k_no_response) {
+          if (ping_() == PQPING_NO_RESPONSE && ping_() == PQPING_NO_RESPONSE) {
             return fail(ErrorCode::locked, "connection", "the server does not respond", k_shown_as);
           }
           heard_at = std::chrono::steady_clock::now();
@@ -437,11 +437,11 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
           return connection_error();
         }
       }
-      const Owned result(pq_.get_result(connection_.get()), pq_.clear);
-      if (!result || pq_.result_status(result.get()) == PostgresLibrary::k_copy_in) {
+      const Owned<PGresult> result(pq_.get_result(connection_.get()), pq_.clear);
+      if (!result || pq_.result_status(result.get()) == PGRES_COPY_IN) {
         return found;
       }
-      if (pq_.result_status(result.get()) > PostgresLibrary::k_copy_in) {
+      if (pq_.result_status(result.get()) > PGRES_COPY_IN) {  // the higher ones are errors
         found = statement_error(result.get());
       }
       for (int row = 0; found && row < pq_.row_count(result.get()); ++row) {
@@ -458,7 +458,7 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
     return fail(ErrorCode::locked, "connection", text.substr(0, text.find('\n')), k_shown_as);
   }
 
-  std::unexpected<Error> statement_error(PostgresLibrary::Handle result) {
+  std::unexpected<Error> statement_error(const PGresult* result) {
     const char* const state = pq_.error_field(result, 'C');
     const char* const message = pq_.error_field(result, 'M');
     if (state == nullptr || message == nullptr) {
@@ -495,8 +495,8 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
   std::string url_;
   std::string prefix_;
   Access access_ = Access::exporter;
-  std::function<int()> ping_;
-  Owned connection_;
+  std::function<PGPing()> ping_;
+  Owned<PGconn> connection_;
   PostgresEncoder encoder_;
   bool copying_ = false;
   bool is_pooled_ = false;

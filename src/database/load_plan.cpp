@@ -59,19 +59,11 @@ Result<LoadPlan> plan_load(DatabaseLoad& load, const std::optional<model::Cursor
   load.removes_absent_rows = limits.removes_absent_rows;
   LoadPlan plan{limits.cursor, limits.incomplete_until_us};
   for (const model::LogGap& gap : planned.gaps) {
-    if (gap.state != model::Gap::State::open) {
-      plan.settled_gaps.push_back(gap);
+    if (gap.recorded && gap.state == model::Gap::State::open && gap.may_hold(load.rows)) {
+      plan.open_gaps.push_back(gap);
     }
   }
   return plan;
-}
-
-bool LoadPlan::settles(const Finding& finding) const {
-  // A finding has no bounds, so it is compared with the one that each of those gaps would give.
-  return finding.code == model::k_recorded_gap &&
-         std::ranges::any_of(settled_gaps, [&](const model::Gap& gap) {
-           return model::recorded_gap_finding(gap, "").message == finding.message;
-         });
 }
 
 }  // namespace varve::database

@@ -13,10 +13,7 @@ namespace varve::database {
 struct LoadPlan {
   model::Cursor cursor = {};  // see LoadLimits for these two
   std::optional<std::int64_t> incomplete_until_us = {};
-  std::vector<model::Gap> settled_gaps = {};  // refetched or accepted
-
-  // Whether a scan's finding only reports one of those.
-  bool settles(const Finding& finding) const;
+  std::vector<model::Gap> open_gaps = {};  // those of the archive's list that concern the load
 };
 
 // Sets the snapshot, the rows and the guards of `load`, and changes no table. `place` is the

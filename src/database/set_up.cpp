@@ -431,10 +431,18 @@ class DatabaseSetUp final : private FindingSink {
   }
 
   void add(Finding finding) override {
-    // The tables hold the state, although a load also reads the log, which warns of every gap.
-    if (load_plan_.settles(finding)) {
+    if (finding.code != model::k_recorded_gap) {
+      pass(std::move(finding));
       return;
     }
+    // A scan of the log also warns of the gaps that were refetched or accepted, which the tables do
+    // not lack. A finding has no bounds, so the plan says which ones to report.
+    for (const model::Gap& gap : load_plan_.open_gaps) {
+      pass(model::recorded_gap_finding(gap, finding.file));
+    }
+  }
+
+  void pass(Finding finding) {
     if (auto passed = session_.pass_finding(std::move(finding), may_skip_damage_); damage_) {
       damage_ = std::move(passed);
     }

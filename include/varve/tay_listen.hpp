@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -35,6 +36,11 @@ struct ListenOptions {
   // Also logs the due jobs that no connected worker accepts. Leave it off if this process runs jobs
   // itself.
   bool logs_unserved_jobs = false;
+  // With 0660: the group to admit. Unset: the one that a new file gets.
+  std::optional<std::uint32_t> socket_group = std::nullopt;
+  // For a listener that only bridges the absence of the store's real server. It starts no job, no
+  // lease of a worker on another machine runs out, and clients are told about it.
+  bool is_stand_in = false;
 };
 
 // What a listener is doing. The totals count from listen().
@@ -53,6 +59,8 @@ struct ListenerStatistics {
   // whose heartbeats are missing.
   std::uint64_t unserved_tasks = 0;
   std::uint64_t frozen_workers = 0;
+  // Among the open runs: those whose workers could give their results to a stand-in.
+  std::uint64_t runs_with_stand_in = 0;
 };
 
 }  // namespace varve::tay

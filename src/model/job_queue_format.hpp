@@ -177,8 +177,9 @@ struct JobChange {
 
 // How to serve a store's jobs to other processes.
 struct JobService {
-  // A server makes way for one of a later rank. The first two create a missing store.
+  // A server makes way for one of a later rank. The two in the middle create a missing store.
   enum class Rank : std::uint8_t {
+    stand_in,      // as the next, but only for an absent permanent server, and with its options
     for_producer,  // starts no jobs, and exits if the store has another owner
     for_worker,    // waits for as long as the store has another owner
     permanent,
@@ -193,9 +194,13 @@ struct JobService {
   std::function<Result<void>()> opened;  // the store is owned, and no job has started yet
   std::function<void(const std::string& socket_path)> listening;
   std::function<void(std::string_view sentence)> log;
-  std::function<bool()> stop;                        // polled
+  // Whether the server is to stop. It returns as soon as that is so, and after `wait` at the
+  // latest.
+  std::function<bool(std::chrono::milliseconds wait)> stop;
   std::function<void(const JobServerStatus&)> tick;  // several times a second, once it listens
-  std::chrono::milliseconds drain{30'000};  // how long running jobs are awaited after `stop`
+  // How long running jobs are awaited after `stop`. Unset: 30 seconds, but not at all for the jobs
+  // whose results a stand-in would take.
+  std::optional<std::chrono::milliseconds> drain;
   bool cancel_replaced_schedules = false;
 };
 

@@ -25,8 +25,12 @@ export function workers({ workers: list, worker_count: count }) {
     count > list.length ? el("p", { class: "soft" }, `Only ${list.length} of ${counted(count, "worker")} are shown.`) : ""];
 }
 
-// A notice, if jobs cannot run for lack of a worker.
-export function unserved(context, { unserved: waits, worker_count: count, counts }) {
+// A notice, if jobs cannot run for lack of a worker or a server.
+export function unserved(context, { unserved: waits, worker_count: count, counts, stand_in: isStandIn }) {
+  if (isStandIn) {
+    return el("div", { class: "problem mild unserved" }, el("p", {}, el("b", {}, "The job server is away. "),
+      "A stand-in stores new jobs and results, but no job starts until the server returns."));
+  }
   if (!waits || (waits.length === 0 && (count > 0 || counts.available === 0))) return "";
   const item = ({ task, queue, jobs, waiting_since: since, frozen }) => el("li", {},
     el("a", { href: context.address("content", { task, queue, state: "available" }) }, `${counted(jobs, "job")} of ${task}`),

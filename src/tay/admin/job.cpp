@@ -18,6 +18,7 @@
 #include "tay/payload/job_options.hpp"
 #include "tay/queue/server/job_client.hpp"
 #include "tay/queue/server/job_protocol.hpp"
+#include "tay/read/refusal.hpp"
 
 namespace varve::tay {
 
@@ -228,7 +229,11 @@ Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& pa
   const bool adds = change.action == JobAction::add;
   LogWriterOptions opening = options;
   opening.budgets = without_retained(options.budgets);
-  auto candidate = recovered(files, path, opening, Replayed::jobs);
+  auto owner = Ownership::take(files, path);  // a stand-in keeps the store, and makes the change
+  if (!owner) {
+    return std::unexpected(to_error(owner.error()));
+  }
+  auto candidate = recovered(*std::move(owner), opening);
   VARVE_TRY(candidate);
   if (adds && change.id.empty() && candidate->jobs.find(id) != nullptr) {
     return fail(ErrorCode::invalid_argument, "conflict", "the random job id is taken; try again");

@@ -8,15 +8,13 @@
 #include <thread>
 
 #include "io/range_lock.hpp"
+#include "tay/write/owner_signals.hpp"
 
 namespace varve::tay {
 
 // How long a lock is awaited whose holder does not listen, such as another `job add`.
 inline constexpr std::chrono::seconds k_lock_wait(2);
 inline constexpr std::chrono::milliseconds k_job_poll_interval(20);
-// On the store's directory: a server runs, and so will listen; a server is about to exit.
-inline constexpr std::uint64_t k_serving_signal = 16;
-inline constexpr std::uint64_t k_draining_signal = 18;
 
 // Waits for the store's lock: briefly, or up to `longest` while another process gives `signal`.
 class LockWait {

@@ -4,8 +4,10 @@
 
 #include "base/reasons.hpp"
 #include "io/join.hpp"
+#include "model/consequences.hpp"
 #include "model/repair_advice.hpp"
 #include "tay/admin/job_lock_wait.hpp"
+#include "tay/admin/stand_in.hpp"
 #include "tay/admin/write_steps.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/queue/server/store_presence.hpp"
@@ -16,47 +18,15 @@ namespace varve::tay {
 
 namespace {
 
-using ServerRank = model::JobService::Rank;
-
-constexpr std::uint64_t k_first_rank_signal = 20;
 constexpr std::chrono::milliseconds k_standby_interval(100);
 constexpr std::chrono::days k_created_retention(7);
+constexpr std::chrono::seconds k_default_drain(30);
+// How often a server reports its status and checks whether it must yield. One that starts no jobs
+// checks more often, because jobs wait until it has gone.
+constexpr std::chrono::milliseconds k_status_interval(250);
+constexpr std::chrono::milliseconds k_yield_interval(50);
 
-// Shows a server and its rank to other processes, on the directory that has the store's path now.
-class ServerSignals {
- public:
-  ServerSignals(io::FileSystem& files, const std::string& path, ServerRank rank)
-      : files_(&files), path_(path), root_(files.open_directory(path)), rank_(rank) {
-    if (root_) {  // opening the store reports a failure
-      locks_ = io::RangeLocks(**root_);
-    }
-    locks_.hold(k_serving_signal);
-    locks_.hold(signal_of(rank));
-  }
-
-  void announce_exit() const { locks_.hold(k_draining_signal); }
-  // Whether a temporary server is to leave, for one of a later rank or because its store is gone.
-  bool must_yield() const {
-    if (rank_ == ServerRank::permanent || !root_) {
-      return false;
-    }
-    const auto own = (*root_)->identity();
-    const auto named = files_->identity_of(io::join(path_, "."));
-    return !own || !named || !own->same_object(*named) ||
-           locks_.held_elsewhere(signal_of(rank_) + 1, signal_of(ServerRank::permanent) + 1);
-  }
-
- private:
-  static std::uint64_t signal_of(ServerRank rank) {
-    return k_first_rank_signal + 2 * static_cast<std::uint64_t>(rank);
-  }
-
-  io::FileSystem* files_;
-  std::string path_;
-  Result<std::unique_ptr<io::Directory>> root_;
-  ServerRank rank_;
-  io::RangeLocks locks_;
-};
+bool starts_jobs(ServerRank rank) { return rank >= ServerRank::for_worker; }
 
 Result<std::unique_ptr<JobStore>> open_or_create_v2(io::FileSystem& files, const std::string& path,
                                                     const model::JobService& service,
@@ -80,6 +50,9 @@ Result<std::unique_ptr<JobStore>> take_store_over(io::FileSystem& files, const s
                                                   const model::JobService& service,
                                                   const JobStoreOptions& options, bool creates,
                                                   ServerSignals& signals) {
+  if (service.rank == ServerRank::stand_in) {
+    return open_as_stand_in(files, path, service, options, signals);
+  }
   // A `job add` may hold the lock for a moment, and the previous server until its jobs have ended.
   LockWait wait(files, path, k_draining_signal, std::chrono::days(1));
   // The signals are renewed, because the other owner may have replaced the directory by a salvage.
@@ -87,7 +60,7 @@ Result<std::unique_ptr<JobStore>> take_store_over(io::FileSystem& files, const s
     if (service.rank == ServerRank::permanent) {
       auto store = creates ? open_or_create_v2(files, path, service, options)
                            : JobStore::open(files, path, options);
-      if (store || store.error().reason != reasons::k_store_busy || service.stop() ||
+      if (store || store.error().reason != reasons::k_store_busy || service.stop({}) ||
           !wait.again()) {
         return store;
       }
@@ -100,10 +73,9 @@ Result<std::unique_ptr<JobStore>> take_store_over(io::FileSystem& files, const s
         return store;
       }
     }
-    if (service.rank == ServerRank::for_producer || service.stop()) {
+    if (service.rank == ServerRank::for_producer || service.stop(k_standby_interval)) {
       return nullptr;
     }
-    std::this_thread::sleep_for(k_standby_interval);
   }
 }
 
@@ -147,44 +119,64 @@ model::JobServerStatus server_status(const JobStoreStatistics& now, bool stoppin
   return out;
 }
 
-// Runs until a stop was requested and the running jobs have ended, or their time is up.
-Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
-                            const ServerSignals& signals, const StorePresence& presence) {
-  std::optional<std::chrono::steady_clock::time_point> stop_at;
+// Returns false instead if the server is to stop.
+bool pause_between_reports(const model::JobService& service, const ServerSignals& signals) {
+  return !service.stop(starts_jobs(service.rank) ? k_status_interval : k_yield_interval) &&
+         !signals.must_yield();
+}
+
+// Reports the status, and returns it.
+Result<ListenerStatistics> report_status(const JobStore& jobs, const model::JobService& service,
+                                         const StorePresence& presence, bool stopping) {
   for (;; std::this_thread::sleep_for(k_job_poll_interval)) {
     if (auto failure = jobs.listener_error()) {
       return std::unexpected(*std::move(failure));
     }
-    const bool stopping = stop_at || service.stop() || signals.must_yield();
-    const auto statistics = jobs.statistics();
-    if (statistics) {  // else the listener is about to say why
+    if (const auto statistics = jobs.statistics()) {  // else the listener is about to say why
       service.tick(server_status(*statistics, stopping, presence));
+      return statistics->listener;
     }
-    if (!stopping) {
-      continue;
-    }
-    VARVE_ASSIGN(const std::uint64_t open, jobs.drain({}));
-    if (service.rank == ServerRank::for_producer) {
-      return {};  // it has started no run, so any that it has is under a lease
-    }
-    if (open == 0) {
-      if (statistics && statistics->listener.overdue_runs != 0) {
+  }
+}
+
+// Runs until a stop was requested and the running jobs have ended, or their time is up.
+// `has_stand_in`: the store has the note that lets one start.
+Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
+                            const ServerSignals& signals, const StorePresence& presence,
+                            bool has_stand_in) {
+  do {
+    VARVE_TRY(report_status(jobs, service, presence, false));
+  } while (pause_between_reports(service, signals));
+  VARVE_TRY(report_status(jobs, service, presence, true));
+  VARVE_TRY(jobs.drain({}));
+  if (!starts_jobs(service.rank)) {
+    return {};  // any run that it has is under a lease
+  }
+  const auto stop_at = std::chrono::steady_clock::now() + service.drain.value_or(k_default_drain);
+  for (bool is_announced = false;; std::this_thread::sleep_for(k_job_poll_interval)) {
+    VARVE_ASSIGN(const ListenerStatistics now, report_status(jobs, service, presence, true));
+    const std::uint64_t awaited =
+        now.open_runs - (has_stand_in && !service.drain ? now.runs_with_stand_in : 0);
+    if (awaited == 0) {
+      if (now.open_runs != 0) {
+        service.log("the workers keep " + model::count_of(now.open_runs, "running job") +
+                    " for the next server or a stand-in");
+      }
+      if (now.overdue_runs != 0) {
         service.log(
             "a run that timed out or was cancelled may still occupy its worker; restart the "
             "workers if it hangs");
       }
       return {};
     }
-    const auto now = std::chrono::steady_clock::now();
-    const std::string runs = std::to_string(open) + (open == 1 ? " running job" : " running jobs");
-    if (now >= stop_at.value_or(now + service.drain)) {
+    const std::string runs = model::count_of(awaited, "running job");
+    if (std::chrono::steady_clock::now() >= stop_at) {
       service.log(
           "stopped without waiting longer for " + runs +
           ", which will run again unless a worker with a lease takes them to the next server");
       return {};
     }
-    if (!stop_at) {
-      stop_at = now + service.drain;
+    if (!std::exchange(is_announced, true)) {
       signals.announce_exit();
       service.log("waiting for " + runs +
                   (service.rank == ServerRank::permanent
@@ -194,10 +186,10 @@ Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
   }
 }
 
-}  // namespace
-
-Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
-                        const model::JobService& service, const WriteRequest& request) {
+// `socket_group` is for a stand-in.
+Result<void> run_server(io::FileSystem& files, const std::string& path,
+                        const model::JobService& service, const WriteRequest& request,
+                        std::optional<std::uint32_t> socket_group) {
   VARVE_ASSIGN(const LogWriterOptions writing, requested_options(request));
   JobStoreOptions options;
   options.budgets = writing.budgets;
@@ -209,9 +201,11 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
   VARVE_ASSIGN(options.retention, requested_retention(request.options));
   const bool creates = request.options.contains("create");
   ServerSignals waiting(files, path, service.rank);
-  VARVE_ASSIGN(const auto store, with_torn_tail_remedy(take_store_over(files, path, service,
-                                                                       options, creates, waiting),
-                                                       "leave out --no-salvage"));
+  const char* const remedy = service.rank == ServerRank::stand_in ? "start the permanent server"
+                                                                  : "leave out --no-salvage";
+  VARVE_ASSIGN(const auto store,
+               with_torn_tail_remedy(
+                   take_store_over(files, path, service, options, creates, waiting), remedy));
   if (!store) {
     return {};
   }
@@ -235,6 +229,7 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
   ListenOptions socket;
   socket.socket_path = service.socket_path;
   socket.socket_mode = service.socket_mode;
+  socket.socket_group = socket_group;
   socket.log = [&service](std::string_view sentence) {
     // An application that starts its own server does not run that engine.
     if (service.rank == ServerRank::permanent || !sentence.starts_with("the original engine")) {
@@ -242,12 +237,38 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
     }
   };
   socket.schedule_timeout_ms = service.schedule_timeout_ms;
-  socket.starts_jobs = service.rank != ServerRank::for_producer;
+  socket.starts_jobs = starts_jobs(service.rank);
+  socket.is_stand_in = service.rank == ServerRank::stand_in;
   socket.logs_unserved_jobs = service.rank == ServerRank::permanent;  // else its worker does
   socket.cancel_replaced_schedules = service.cancel_replaced_schedules;
   VARVE_ASSIGN(const std::string socket_path, jobs.listen(socket));
+  bool has_stand_in = false;
+  if (service.rank == ServerRank::permanent) {
+    const auto noted = leave_server_note(files, path, service, request.options, socket_path);
+    has_stand_in = noted.has_value();
+    if (!noted) {
+      service.log("no stand-in can start while this server is away: " + noted.error().text());
+    }
+  }
   service.listening(socket_path);
-  return supervise_jobs(jobs, service, signals, presence);
+  return supervise_jobs(jobs, service, signals, presence, has_stand_in);
+}
+
+}  // namespace
+
+Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
+                        const model::JobService& service, const WriteRequest& request) {
+  if (service.rank != ServerRank::stand_in) {
+    return run_server(files, path, service, request, std::nullopt);
+  }
+  VARVE_ASSIGN(ServerNote note, note_for_stand_in(files, path));
+  model::JobService noted_service = service;
+  noted_service.socket_mode = note.socket_group ? 0660 : 0600;
+  noted_service.crash_counts_as_attempt = note.crash_counts_as_attempt;
+  noted_service.schedule_timeout_ms = note.schedule_timeout_ms;
+  WriteRequest noted_request = request;
+  noted_request.options = std::move(note.options);
+  return run_server(files, path, noted_service, noted_request, note.socket_group);
 }
 
 }  // namespace varve::tay

@@ -39,7 +39,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
      "worker args queue state error held dry-run long limit rate concurrency create socket drain "
      "backlog-bytes http metrics json"},
     {"job serve",
-     "socket socket-mode http drain metrics fair-queues isolate-crashes create "
+     "socket socket-mode http drain metrics create "
      "crash-counts-as-attempt cancel-replaced-schedules schedule-timeout no-salvage json"},
     {"record",
      "keep collection did did-file kind from history compact-every index allow-gap "

@@ -74,6 +74,12 @@ Result<void> JobEngine::expect_lease(std::uint64_t lease_ms) {
   return {};
 }
 
+void JobEngine::keep_timed_leases() {
+  if (timed_leases_end_ms_ != 0) {
+    timed_leases_end_ms_ = k_nil;
+  }
+}
+
 void JobEngine::expect_no_lease() {
   if (longest_lease_ms_ != 0 && !runs_.has_inheritance()) {
     longest_lease_ms_ = 0;

@@ -210,6 +210,8 @@ class JobEngine {
   void expect_local_lease() { expects_local_leases_ = true; }
   // Call before a timed lease is granted. Durable when it returns, without a commit.
   Result<void> expect_lease(std::uint64_t lease_ms);
+  // From now on the timed leases that the previous engine has granted do not run out.
+  void keep_timed_leases();
   // Call when no worker holds one.
   void expect_no_lease();
   // Call after start().

@@ -280,7 +280,7 @@ void JobProtocol::count_runs(std::span<JobPeer* const> peers) {
   ListenerStatistics& out = statistics_;
   ++out.rounds;
   out.connections = peers.size();
-  out.workers = out.slots = out.overdue_runs = 0;
+  out.workers = out.slots = out.overdue_runs = out.runs_with_stand_in = 0;
   out.open_runs = unrecorded_.size();
   // The death of a local worker shows a moment after its connection has closed. A temporary server
   // must not end before it has counted that crash.
@@ -290,9 +290,13 @@ void JobProtocol::count_runs(std::span<JobPeer* const> peers) {
   for (const JobPeer* peer : peers) {
     out.workers += peer->capacity != 0 ? 1 : 0;
     out.slots += peer->capacity;
+    const bool has_stand_in = peer->starts_stand_in && peer->lease && peer->lease->is_local();
     for (const auto& [id, run] : peer->runs) {
-      const Job* const job = engine_.jobs().find(run.job);
-      out.open_runs += job != nullptr && !is_terminal(job->state) ? 1 : 0;
+      if (const Job* const job = engine_.jobs().find(run.job);
+          job != nullptr && !is_terminal(job->state)) {
+        ++out.open_runs;
+        out.runs_with_stand_in += has_stand_in ? 1 : 0;
+      }
       out.overdue_runs += run.state != RunState::current || (run.stuck && !run.started) ? 1 : 0;
     }
   }

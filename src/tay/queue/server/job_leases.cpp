@@ -17,6 +17,8 @@
 //    server learns of the run in this way (inherited_runs.cpp).
 // 3. `resume` has the number of the last run that the worker received. Later ones are sent again.
 // 4. `renew` extends a timed lease, and `end_lease` ends it when the worker's process has ended.
+//
+// No timed lease runs out under a stand-in, which its worker may be unable to reach.
 #include <algorithm>
 #include <charconv>
 #include <utility>
@@ -137,6 +139,9 @@ std::optional<std::uint64_t> JobProtocol::watch_leases() {
     if (lease.is_local() && now >= lease.ends_at_ms && !peer.runs.empty() &&
         engine_.is_lease_held(lease.id)) {
       lease.ends_at_ms = now + k_lease_probe_interval_ms;
+    }
+    if (options_.is_stand_in && !lease.is_local()) {
+      continue;
     }
     if (now < lease.ends_at_ms) {
       wait_ms = sooner(wait_ms, lease.ends_at_ms - now);

@@ -92,7 +92,7 @@ Result<void> JobListener::open() {
   path_ = socket.path();
   std::ignore = remove_stale_socket(inner_socket_path(root_));  // of an owner that was killed
   if (const std::string adjacent = adjacent_socket_path(root_.path());
-      socket.admits_group() && !socket.is_at(adjacent)) {
+      admitted_group(path_) && !socket.is_at(adjacent)) {
     open_further(adjacent, "next to the store for other users");
   }
   // Workers must be able to drain a queue that has filled its disk.

@@ -111,6 +111,7 @@ struct JobPeer {
   bool sends_started = false;
   bool sends_heartbeats = false;
   bool stops_jobs = false;        // it can end a running function
+  bool starts_stand_in = false;   // if it finds no server
   std::uint64_t declaration = 0;  // see WorkerSchedules::declare()
   std::string process;  // "PID:random", shared by the connections of a worker process; or empty
   std::string runtime;  // these two are only shown

@@ -197,6 +197,7 @@ Result<Json> JobProtocol::hello(Request& request) {
     return Json::object();
   }
   request.peer.stops_jobs = is_set(in, "stops_jobs");
+  request.peer.starts_stand_in = is_set(in, "starts_stand_in");
   request.peer.wants_lease_lock = is_set(in, "lease_lock");
   request.peer.sends_heartbeats = is_set(in, "heartbeats");
   if (is_given(in, "process")) {
@@ -205,9 +206,10 @@ Result<Json> JobProtocol::hello(Request& request) {
   if (is_given(in, "host")) {
     request.peer.host = cut_text(in.text("host"), k_max_process_name_bytes);
   }
-  // Release 0.9 does not know `protocol`, and needs the five members after it.
+  // Release 0.9 does not know `protocol`, and needs the last five members.
   return Json::object()
       .set("protocol", k_protocol)
+      .set("stand_in", options_.is_stand_in)
       .set("serves_tasks", true)
       .set("offers_tasks", true)
       .set("takes_heartbeats", true)

@@ -44,9 +44,12 @@ JobProtocol::JobProtocol(JobEngine& engine, Scheduler& scheduler, std::string st
       store_token_(std::move(store_token)),
       crash_counts_as_attempt_(crash_counts_as_attempt),
       options_(std::move(options)),
-      draining_(!options_.starts_jobs),
+      draining_(!options_.starts_jobs || options_.is_stand_in),
       run_prefix_(base::to_hex(engine.new_id()) + '-'),
       worker_schedules_(engine, scheduler, notes_) {
+  if (options_.is_stand_in) {
+    engine.keep_timed_leases();
+  }
   const auto held = std::ranges::count_if(engine.holds(), [&engine](const auto& hold) {
     const Job* const job = engine.jobs().find(hold.first);
     return job != nullptr && is_on_hold(engine.holds(), *job);

@@ -126,6 +126,7 @@ Result<void> ListeningSocket::open(const ListenOptions& options, const io::FileI
     return fail(ErrorCode::invalid_argument, "socket_mode", "the socket's mode must be 600 or 660");
   }
   mode_ = options.socket_mode;
+  group_ = options.socket_group;
   path_ = options.socket_path.empty() ? variable("TAY_SOCKET_PATH") : options.socket_path;
   owns_directory_ = path_.empty();
   if (owns_directory_) {
@@ -145,25 +146,25 @@ Result<void> ListeningSocket::open(const ListenOptions& options, const io::FileI
 Result<void> ListeningSocket::open_like(const ListeningSocket& first, std::string path) {
   path_ = std::move(path);
   mode_ = 0600;
-  if (struct stat found{}; first.admits_group() && ::lstat(first.path_.c_str(), &found) == 0) {
+  group_ = admitted_group(first.path_);
+  if (group_) {
     mode_ = first.mode_;
-    group_ = found.st_gid;
   }
   return bind();
 }
 
-bool ListeningSocket::admits_group() const {
+std::optional<std::uint32_t> admitted_group(const std::string& socket_path) {
   struct stat own{};
   std::error_code failure;
-  auto above = std::filesystem::canonical(path_, failure);
-  bool admits = (mode_ & S_IWGRP) != 0 && !failure && ::lstat(path_.c_str(), &own) == 0;
+  auto above = std::filesystem::canonical(socket_path, failure);
+  bool admits = !failure && ::lstat(socket_path.c_str(), &own) == 0 && (own.st_mode & S_IWGRP) != 0;
   while (admits && above.has_relative_path()) {
     above = above.parent_path();
     struct stat found{};
     admits = ::stat(above.c_str(), &found) == 0 &&
              (found.st_mode & (found.st_gid == own.st_gid ? S_IXGRP : S_IXOTH)) != 0;
   }
-  return admits;
+  return admits ? std::optional(own.st_gid) : std::nullopt;
 }
 
 Result<void> ListeningSocket::bind() {

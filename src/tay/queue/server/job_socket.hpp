@@ -57,8 +57,6 @@ class ListeningSocket {
   Result<void> open(const ListenOptions& options, const io::FileIdentity& store);
   // Opens a further socket at `path`, which admits nobody whom `first` does not.
   Result<void> open_like(const ListeningSocket& first, std::string path);
-  // Whether the mode, and the directories above the socket, let its group connect.
-  bool admits_group() const;
   // False if the socket's file was removed or replaced.
   bool is_reachable() const { return is_at(path_); }
   bool is_at(const std::string& path) const;
@@ -75,6 +73,9 @@ class ListeningSocket {
   bool owns_directory_ = false;         // the default one, which is created and must be private
   std::optional<io::FileIdentity> identity_;
 };
+
+// The socket's group, if its mode and the directories above it let that connect.
+std::optional<std::uint32_t> admitted_group(const std::string& socket_path);
 
 // A connection that does not block. ErrorCode::io with the reason `connect`.
 Result<io::Descriptor> connect_socket(const std::string& path);

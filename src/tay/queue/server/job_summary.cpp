@@ -121,6 +121,7 @@ Json summarize_jobs(const JobTable& table, const ErrorLog& errors, const QueuePo
 Result<Json> JobProtocol::counts(Request& request) {
   if (request.message.type == "summary") {
     return summarize_jobs(engine_.jobs(), engine_.errors(), engine_.policies())
+        .set("stand_in", options_.is_stand_in)
         .set("workers", workers_)
         .set("worker_count", worker_count_)
         .set("unserved", count_unserved());

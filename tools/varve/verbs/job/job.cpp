@@ -54,8 +54,9 @@ constexpr std::array k_job_usages = {
     JobUsage{"serve", "",
              "owns the store until it is interrupted, runs its schedules, and serves varve.tasks "
              "and Tay's SDK on a Unix socket. It prints failed runs and refused jobs to stderr. On "
-             "SIGTERM or SIGINT it starts no more jobs and waits for the running ones; a second "
-             "signal stops it at once. If a crash left an incomplete last record, it replaces the "
+             "SIGTERM or SIGINT it starts no more jobs and waits for the running ones whose "
+             "results would otherwise be lost; a second signal stops it at once. If a crash left "
+             "an incomplete last record, it replaces the "
              "store as `salvage --replace` does, which keeps the original."},
 };
 
@@ -384,18 +385,18 @@ const Registration k_job({
           "job that is found to cause the crashes"},
          {"no-salvage", "", "serve: refuse a store with an incomplete last record"},
          {"drain", "DURATION",
-          "serve: how long to wait for running jobs when stopping (default 30s); workers of "
-          "varve.tasks deliver later results to the next server"},
-         {.name = "fair-queues", .help = "serve: no effect"},
-         {.name = "isolate-crashes", .help = "serve: no effect"},
+          "serve: how long to wait for running jobs when stopping (default 30s, but no time for "
+          "the workers of varve.tasks that can start a stand-in)"},
+         {.name = "fair-queues", .help = "serve: no effect", .hidden = true},
+         {.name = "isolate-crashes", .help = "serve: no effect", .hidden = true},
          {"cancel-replaced-schedules", "",
           "serve: cancel a task's old schedule when an SDK declares only a new one"},
          {"schedule-timeout", "DURATION",
           "serve: the timeout of jobs that an SDK schedules without one (default 30s)"},
          {"temporary", "ROLE",
-          "serve: as varve.tasks does, create a missing store, make way for a permanent server, "
-          "and stop when the pipe on stdin is closed",
-          0, false, "producer worker"},
+          "serve: as varve.tasks does, make way for a permanent server, and stop when the pipe on "
+          "stdin is closed (only a stand-in never creates the store)",
+          0, false, "producer worker stand-in"},
          {"metrics", "ADDR:PORT",
           "serve: serve Prometheus metrics at /metrics, and /healthz, on this address"},
          {"worker", "KEY",
@@ -408,7 +409,7 @@ const Registration k_job({
          {"timeout-ms", "DURATION",
           "add: the time limit of one attempt, where a bare number is milliseconds (default: the "
           "timeout of a task of varve.tasks, or else 30s)"},
-         {.name = "own-timeout", .help = "add: no effect"},
+         {.name = "own-timeout", .help = "add: no effect", .hidden = true},
          {"at", "TIME", "add: do not start before TIME, such as +1h or 2026-07-04T12:00Z"},
          {"lock", "KEY", "add: run only while no other job with this lock runs"},
          {"expires", "DURATION|TIME",

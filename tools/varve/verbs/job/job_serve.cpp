@@ -129,9 +129,16 @@ Result<void> add_http(const Session& session, const Target& target, gateway::Job
   return {};
 }
 
-bool has_stdin_ended() {
-  pollfd input{STDIN_FILENO, 0, 0};
-  return ::poll(&input, 1, 0) > 0;
+// A signal ends the wait too.
+bool await_stop(bool at_end_of_stdin, std::chrono::milliseconds wait) {
+  pollfd input{at_end_of_stdin ? STDIN_FILENO : -1, 0, 0};
+  return SignalGuard::pending() != 0 || ::poll(&input, 1, static_cast<int>(wait.count())) > 0 ||
+         SignalGuard::pending() != 0;
+}
+
+model::JobService::Rank rank_of_role(std::string_view role) {
+  using enum model::JobService::Rank;
+  return role == "worker" ? for_worker : role == "producer" ? for_producer : stand_in;
 }
 
 }  // namespace
@@ -143,7 +150,9 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
   service.crash_counts_as_attempt = session.has("crash-counts-as-attempt");
   service.salvage_torn_tail = !session.has("no-salvage");
   service.cancel_replaced_schedules = session.has("cancel-replaced-schedules");
-  VARVE_TRY(session.arguments().read("drain", parse_duration, service.drain));
+  if (session.has("drain")) {
+    VARVE_ASSIGN(service.drain, parse_duration("drain", session.arguments().value("drain")));
+  }
   if (service.drain > std::chrono::days(1)) {
     return fail(ErrorCode::invalid_argument, "drain", "--drain: the maximum is 24h");
   }
@@ -156,8 +165,7 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
   }
   const bool temporary = session.has("temporary");
   if (temporary) {
-    using enum model::JobService::Rank;
-    service.rank = session.arguments().value("temporary") == "worker" ? for_worker : for_producer;
+    service.rank = rank_of_role(session.arguments().value("temporary"));
   }
   std::mutex printing;
   service.log = [&](std::string_view sentence) {
@@ -208,9 +216,7 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
     VARVE_TRY(add_http(session, target, http, service));
   }
   const SignalGuard signals;
-  service.stop = [temporary] {
-    return SignalGuard::pending() != 0 || (temporary && has_stdin_ended());
-  };
+  service.stop = std::bind_front(await_stop, temporary);
   WriteRequest request = write_request(session, target);
   if (session.has("create")) {
     request.options.emplace("create", "");

@@ -24,10 +24,10 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"convert", "output dry-run retention json"},
     {"diff", "only brief content payload did collection json passphrase-file"},
     {"export",
-     "output table follow columns since until number numbers containing lexicon metrics "
+     "output table columns since until number numbers lexicon "
      "partition-by resume face to url create force"},
     {"feed",
-     "output app table lexicon columns containing prefix did-file archive keep "
+     "output app table columns containing prefix did-file archive keep "
      "collection narrow from history changes catch-up metrics api-key-file"},
     {"follow",
      "from cursor-file table columns payload did collection kind active-only limit "

@@ -13,13 +13,11 @@
 #include <utility>
 #include <vector>
 
-#include "varve/arena.hpp"
-#include "varve/arena_consumer.hpp"
 #include "varve/kladde_document.hpp"
+#include "varve/log.hpp"
 
 namespace {
 
-namespace arena = varve::arena;
 namespace kladde = varve::kladde;
 using varve::Result;
 
@@ -65,49 +63,44 @@ Result<void> obey_input(Obey obey) {
   return {};
 }
 
-Result<void> append(arena::Journal& log) {
+Result<void> append(varve::Log& log) {
   std::vector<std::string> payloads(next_word<std::size_t>());
-  std::vector<std::span<const std::byte>> records;
-  for (std::string& payload : payloads) {
-    payload = next_bytes();
-    records.push_back(std::as_bytes(std::span(payload)));
-  }
-  VARVE_TRY(log.append_numbered(records, arena::Durability::synced));
+  std::ranges::generate(payloads, next_bytes);
+  VARVE_TRY(log.append_batch(std::vector<std::string_view>(payloads.begin(), payloads.end())));
   return {};
 }
 
-Result<void> consume(const std::string& path) {
+Result<void> consume(varve::Log& log, const std::string& path) {
   const auto name = next_word<std::string>();
   const auto place = next_word<std::uint64_t>();
-  VARVE_ASSIGN(const auto consumer,
-               arena::Consumer::open(varve::io::posix_file_system(), path, name));
-  while (consumer->place() < place) {
-    VARVE_ASSIGN(const auto batch, consumer->read_batch(100));
-    if (batch.empty()) {
-      return varve::fail(varve::ErrorCode::invalid_argument, "usage", "the log ends too soon");
-    }
-    VARVE_TRY(consumer->commit(std::min(batch.back().number, place - 1)));
+  VARVE_ASSIGN(const varve::LogNumbers numbers, log.numbers());
+  if (numbers.end < place) {
+    return varve::fail(varve::ErrorCode::invalid_argument, "usage", "the log ends too soon");
   }
-  return {};
+  VARVE_ASSIGN(auto consumer, varve::Consumer::open(path, name));
+  while (true) {
+    VARVE_ASSIGN(const auto batch, consumer.read_batch(100));
+    if (batch.empty() || batch.front().number >= place) {
+      return {};
+    }
+    VARVE_TRY(consumer.commit(std::min(batch.back().number, place - 1)));
+  }
 }
 
 // append COUNT BYTES... | consume NAME PLACE | drop
 Result<void> run_log(const std::string& path) {
-  arena::JournalOptions options;
-  options.standalone = true;
-  VARVE_ASSIGN(const auto log,
-               arena::Journal::open_or_create(varve::io::posix_file_system(), path, options));
+  VARVE_ASSIGN(auto log, varve::Log::open(path));
   VARVE_TRY(obey_input([&](const std::string& command) -> Result<void> {
     if (command == "append") {
-      return append(*log);
+      return append(log);
     }
     if (command == "consume") {
-      return consume(path);
+      return consume(log, path);
     }
-    VARVE_TRY(log->drop_consumed());
+    VARVE_TRY(log.drop_consumed());
     return {};
   }));
-  return log->close();
+  return log.close();
 }
 
 // want BYTES | buy COUNT | use BYTES | winter | compact

@@ -16,8 +16,8 @@ std::optional<Error> refusal_to_compact(const StoreMap& map) {
   };
   if (!map.schema && map.standalone) {
     return refuse("no-schema",
-                  "a log has no state to compact; its writer frees space with drop_consumed or "
-                  "drop_before");
+                  "a log has no state to compact; its writer frees space with "
+                  "drop_consumed or drop_before");
   }
   if (!map.schema) {
     return refuse("no-schema",

@@ -13,7 +13,9 @@ def open_short(path, segment_bytes=None, lazy_drop=False):
 
 def create_not_standalone(path, segment_bytes=None, notes_durable_end=False):
     """Opens a new log that has no holes and drops lazily, as `arena::Journal` can write it."""
-    open_short(path, segment_bytes).close()
+    varve.open_log(path).close()
+    if segment_bytes:  # like the later segments, with room for the end marker
+        os.truncate(Path(path, "seg_0.bin"), segment_bytes + 16)
     for name in ["varve-standalone"] + ([] if notes_durable_end else ["committed_end"]):
         Path(path, name).unlink()
     return open_short(path, segment_bytes, lazy_drop=True)

@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""`export --follow`: its first load of posts and likes, and its lag at 2,000 events per second.
+"""`varve feed`: its first load of posts and likes, and its lag at 2,000 events per second.
 
 The peer is the database's own shell, which loads the same rows from a CSV file in one transaction
 with the same settings, and then builds the same indexes.
 
-`varve feed` and the two services that it replaces then follow one server at the same time, each
-into its own database. `--short` measures only that, and takes about two minutes.
+`--short` measures only the lag and its cost, and takes about two minutes.
 
 `--only "own records"` selects the measurements of feed_lag.py, which take about three minutes.
 `--only "page indexes"` selects those of page_indexes.py, and `--only changes` those of
@@ -37,8 +36,7 @@ from page_indexes import measure_page_indexes
 DATABASES = runpy.run_path(str(pathlib.Path(__file__).parents[1] / "tests/exports/databases.py"))
 FEED = os.environ.get("VARVE_WEEK_FEED", "build/bench/bench/bench_week_feed")
 TABLES = ("posts", "likes")
-COLLECTIONS = ("app.bsky.feed.post", "app.bsky.feed.like")
-RATE, LAG_SECONDS, SERVICE_SECONDS = 2000, 15, 40
+RATE, SERVICE_SECONDS = 2000, 40
 BLOCK = RATE // 5
 PIPES: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
 POST = (
@@ -47,9 +45,10 @@ POST = (
 )
 
 
-def exporter(feed: pathlib.Path, database: Any) -> list[str]:
+def feed_command(url: str, archive: pathlib.Path, database: Any) -> list[str]:
     tables = [f"--table={name}" for name in TABLES]
-    return [VARVE, "export", str(feed), "--follow", "--progress=never", *tables, *database.target]
+    return [VARVE, "feed", url, f"--archive={archive}", "--progress=never", *tables,
+            *database.target]
 
 
 def processor_seconds(server: Any) -> float:
@@ -124,10 +123,10 @@ def reached(reader: subprocess.Popen[str]) -> int:
     return int(reader.stdout.readline().split("-")[0] or "0", 16)
 
 
-def lags(writer: subprocess.Popen[str], databases: list[Any], seconds: int) -> list[list[float]]:
-    """For each database and block, the seconds from the acknowledgement until a reader sees its
-    commit. The databases must have all earlier events."""
-    blocks, written = seconds * RATE // BLOCK, list[float]()
+def lags(writer: subprocess.Popen[str], database: Any, seconds: int) -> list[float]:
+    """For each block, the seconds from the acknowledgement until a reader sees its commit. The
+    database must have all earlier events."""
+    blocks, written, found = seconds * RATE // BLOCK, list[float](), list[float]()
 
     def write() -> None:
         start = time.monotonic()
@@ -136,26 +135,17 @@ def lags(writer: subprocess.Popen[str], databases: list[Any], seconds: int) -> l
             append_block(writer)
             written.append(time.monotonic())
 
-    with contextlib.ExitStack() as stack:
-        readers = [stack.enter_context(subprocess.Popen(one.shell, **PIPES)) for one in databases]
-        firsts = [reached(reader) for reader in readers]
-        found: list[list[float]] = [[] for _ in databases]
+    with subprocess.Popen(database.shell, **PIPES) as reader:
+        first = reached(reader)
         threading.Thread(target=write, daemon=True).start()
         deadline = time.monotonic() + 10 * seconds
-        while any(len(own) < blocks for own in found):
+        while len(found) < blocks:
             if time.monotonic() > deadline:
-                raise SystemExit("a database does not keep up")
-            for reader, first, own in zip(readers, firsts, found, strict=True):
-                done = (reached(reader) - first) // BLOCK
-                own += [time.monotonic() - at for at in written[len(own) : done]]
+                raise SystemExit("the database does not keep up")
+            done = (reached(reader) - first) // BLOCK
+            found += [time.monotonic() - at for at in written[len(found) : done]]
             time.sleep(0.01)
     return found
-
-
-def exporter_lag(feed: pathlib.Path, database: Any) -> float:
-    with appending(feed) as writer, subprocess.Popen([*exporter(feed, database), "--idle-exit=5"]):
-        time.sleep(2)
-        return max(lags(writer, [database], LAG_SECONDS)[0])
 
 
 @contextlib.contextmanager
@@ -168,87 +158,69 @@ def service(*words: object) -> Iterator[subprocess.Popen[str]]:
             child.terminate()
 
 
-def usage_of(children: list[subprocess.Popen[str]]) -> tuple[float, float]:
-    """The processor seconds and the sum of the peak MiB of running processes."""
-    ticks = kibibytes = 0
-    for child in children:
-        process = pathlib.Path("/proc", str(child.pid))
-        ticks += sum(map(int, (process / "stat").read_text().split()[13:15]))
-        kibibytes += int((process / "status").read_text().split("VmHWM:")[1].split()[0])
+@contextlib.contextmanager
+def serving(archive: pathlib.Path) -> Iterator[str]:
+    with service(VARVE, "serve", "--listen=127.0.0.1:0", archive) as source:
+        assert source.stdout
+        yield re.findall(r"http://[\d.:]+", source.stdout.readline())[0]
+
+
+def usage_of(child: subprocess.Popen[str]) -> tuple[float, float]:
+    """The processor seconds and the peak MiB of a running process."""
+    process = pathlib.Path("/proc", str(child.pid))
+    ticks = sum(map(int, (process / "stat").read_text().split()[13:15]))
+    kibibytes = int((process / "status").read_text().split("VmHWM:")[1].split()[0])
     return ticks / os.sysconf("SC_CLK_TCK"), kibibytes / 1024
 
 
-def await_posts(writer: subprocess.Popen[str], databases: list[Any]) -> None:
-    """Appends until each database gets posts, and then waits until all have the last one."""
+def await_posts(writer: subprocess.Popen[str], database: Any) -> None:
+    """Appends until the database gets posts, and then waits until it has the last one."""
     blocks = 0
     for _ in range(120):
         time.sleep(1)
         try:
-            seqs = {one.rows("select max(seq) from posts")[0][0] for one in databases}
+            seq = database.rows("select max(seq) from posts")[0][0]
         except (RuntimeError, sqlite3.OperationalError):  # the table does not exist yet
-            seqs = {None}
-        if seqs == {blocks * BLOCK}:
+            seq = None
+        if seq == blocks * BLOCK:
             return
-        if None in seqs:
+        if seq is None:
             append_block(writer)
             blocks += 1
-    raise SystemExit("the services do not start")
+    raise SystemExit("the feed does not start")
 
 
-def compare_feed(report: Report, name: str, server: Any) -> None:
-    """The recorder gets the options that `varve feed` implies."""
+def measure_service(report: Report, name: str, server: Any) -> None:
     with scratch_directory() as scratch, contextlib.ExitStack() as stack:
         work = pathlib.Path(scratch)
-        databases = [
-            server.database() if server else DATABASES["Sqlite"](work / file)
-            for file in ("two.db", "one.db")
-        ]
+        database = server.database() if server else DATABASES["Sqlite"](work / "app.db")
         subprocess.run([VARVE, "init", "--format=jss", work / "source"], check=True, **PIPES)
         writer = stack.enter_context(appending(work / "source"))
-        serve = service(VARVE, "serve", "--listen=127.0.0.1:0", work / "source")
-        source = stack.enter_context(serve)
-        assert source.stdout
-        (url,) = re.findall(r"http://[\d.:]+", source.stdout.readline())
-        recorder: list[Any] = [VARVE, "record", url, work / "two", "--progress=never", "--compress"]
-        recorder += ["--keep=7d", "--compact-every=6h", *(f"--collection={c}" for c in COLLECTIONS)]
-        feed: list[Any] = [VARVE, "feed", url, "--archive", work / "one", "--progress=never"]
-        feed += [*(f"--table={table}" for table in TABLES), "-o", databases[1].target[-1]]
-        contenders: dict[str, list[list[Any]]] = {
-            "two services": [recorder, exporter(work / "two", databases[0])],
-            "feed": [feed],
-        }
-        children = [
-            [stack.enter_context(service(*command)) for command in commands]
-            for commands in contenders.values()
-        ]
-        await_posts(writer, databases)
-        found = lags(writer, databases, SERVICE_SECONDS)
-        results = [
-            (*usage_of(own), statistics.mean(lag), max(lag))
-            for own, lag in zip(children, found, strict=True)
-        ]
+        url = stack.enter_context(serving(work / "source"))
+        child = stack.enter_context(service(*feed_command(url, work / "archive", database)))
+        await_posts(writer, database)
+        lag = lags(writer, database, SERVICE_SECONDS)
+        results = (*usage_of(child), statistics.mean(lag), max(lag))
     figures = {"processor time": "s", "peak memory": "MiB", "mean lag": "s", "longest lag": "s"}
-    for index, (figure, unit) in enumerate(figures.items()):
-        for contender, result in zip(contenders, results, strict=True):
-            report.note(f"{name}, {contender}, {figure}", result[index], unit)
-        ratio = results[1][index] / results[0][index]
-        report.note(f"{name}, feed over two services, {figure}", ratio, "times")
+    for (figure, unit), result in zip(figures.items(), results, strict=True):
+        report.note(f"{name}, feed, {figure}", result, unit)
 
 
 def measure(report: Report, name: str, feed: pathlib.Path, server: Any, rounds: int) -> None:
+    """The archive's own server has no further event, so the feed only loads its tables."""
     results = []
-    for turn in range(rounds):
-        with scratch_directory() as scratch:
+    for _ in range(rounds):
+        with scratch_directory() as scratch, serving(feed) as url:
             work = pathlib.Path(scratch)
             ours, peer = (
                 server.database() if server else DATABASES["Sqlite"](work / file)
                 for file in ("ours.db", "peer.db")
             )
-            elapsed, used, peak = timed([*exporter(feed, ours), "--idle-exit=0"], server)
+            (feed / "varve-record.json").unlink(missing_ok=True)  # it names the last round's port
+            command = [*feed_command(url, feed, ours), "--keep=all", "--catch-up"]
+            elapsed, used, peak = timed(command, server)
             limit = timed(peer.shell, server, bulk_load(ours, server, work))
             results.append((elapsed, elapsed / limit[0], used / limit[1], peak))
-            if turn == rounds - 1:
-                report.note(f"{name}, longest lag", exporter_lag(feed, ours), "s")
             for database in (ours, peer) if server else ():
                 database.run(f"drop table {', '.join(TABLES)} cascade")
     figures = {
@@ -275,7 +247,7 @@ def measure_changes(report: Report, arguments: argparse.Namespace) -> None:
 def main() -> None:
     parser = options(__doc__)
     parser.add_argument("--millions", type=float, nargs="+", default=[2, 20])
-    parser.add_argument("--short", action="store_true", help="compare only `varve feed`")
+    parser.add_argument("--short", action="store_true", help="measure only the lag")
     parser.add_argument("--earlier", metavar="PROGRAM", help="of a release, to compare with")
     parser.add_argument("--seconds", type=float, default=25, help="of each rate of own records")
     parser.add_argument("--records", type=int, default=500_000, help="for the page indexes")
@@ -292,10 +264,10 @@ def main() -> None:
     if arguments.only in "changes" and not arguments.short:
         measure_changes(report, arguments)
     if arguments.only in "SQLite":
-        compare_feed(report, "SQLite", None)
+        measure_service(report, "SQLite", None)
     if arguments.only in "PostgreSQL":
         with contextlib.closing(DATABASES["Server"]("")) as server:
-            compare_feed(report, "PostgreSQL", server)
+            measure_service(report, "PostgreSQL", server)
     loads = not arguments.short and (arguments.only in "SQLite" or arguments.only in "PostgreSQL")
     for millions in arguments.millions if loads else []:
         with scratch_directory() as scratch:

@@ -105,14 +105,13 @@ class Stream:
 
 
 class Feed:
-    def __init__(self, stack: contextlib.ExitStack, stream: Stream, program: str, option: str,
-                 *more: str) -> None:
+    def __init__(self, stack: contextlib.ExitStack, stream: Stream, program: str, *more: str) -> None:
         work = pathlib.Path(stack.enter_context(scratch_directory()))
         (work / "lexicons").mkdir()
         (work / "lexicons/note.json").write_text(json.dumps(LEXICON), encoding="utf-8")
         self.archive, self.log = work / "app.db.archive", work / "log"
         self.reader = stack.enter_context(contextlib.closing(sqlite3.connect(work / "app.db")))
-        command = [program, "feed", stream.mock.url, option, str(work / "lexicons"), *more,
+        command = [program, "feed", stream.mock.url, "--app", str(work / "lexicons"), *more,
                    "-o", str(work / "app.db"), "--progress=never"]
         with self.log.open("w") as log:
             self.child = stack.enter_context(subprocess.Popen(command, stderr=log))
@@ -173,7 +172,7 @@ def repeat(step: Callable[[], object], rate: float, seconds: float) -> threading
 def lone_rows(report: Report, program: str, name: str, rate: int, seconds: float) -> None:
     with contextlib.ExitStack() as stack:
         stream = Stream(stack)
-        feed = Feed(stack, stream, program, "--lexicon")
+        feed = Feed(stack, stream, program)
         settle(stream, [feed])
         before, sent, lags = feed.usage(), list[tuple[float, str]](), list[float]()
         noise = repeat(lambda: stream.send([False]), IDENTITIES_PER_SECOND, seconds)
@@ -195,12 +194,11 @@ def lone_rows(report: Report, program: str, name: str, rate: int, seconds: float
 def under_load(report: Report, earlier: str | None, seconds: float) -> None:
     with contextlib.ExitStack() as stack:
         stream = Stream(stack)
-        feeds = {"--lexicon": Feed(stack, stream, VARVE, "--lexicon"),
-                 "--app": Feed(stack, stream, VARVE, "--app"),
+        feeds = {"--app": Feed(stack, stream, VARVE),
                  "--app with history and authors":
-                     Feed(stack, stream, VARVE, "--app", *stream.network.options())}
+                     Feed(stack, stream, VARVE, *stream.network.options())}
         if earlier:
-            feeds["earlier release"] = Feed(stack, stream, earlier, "--lexicon")
+            feeds["earlier release"] = Feed(stack, stream, earlier)
         settle(stream, list(feeds.values()))
         # An account's first record starts its listing and its lookup, which are no steady cost.
         stream.send([True] * 10 * ACCOUNTS)

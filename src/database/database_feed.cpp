@@ -21,8 +21,6 @@ namespace {
 
 // Without changes, the cursor is stored and the connection is tested this often.
 constexpr std::chrono::seconds k_quiet_commit_interval(5);
-// The recorder may be restarted with another filter at any time.
-constexpr std::chrono::seconds k_filter_check_interval(30);
 // The application's own tables are searched this often for the parents that records wait for.
 constexpr std::chrono::seconds k_parent_search_interval(1);
 // The application may empty varve_rejected, so only a count of its rows is right.
@@ -36,7 +34,6 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       : session_(session), stored_(stored), reached_(stored) {}
 
   Result<void> follow(io::FileSystem& files) {
-    warn_of_unrecorded_tables();
     VARVE_TRY(lacking_histories_.read());
     VARVE_ASSIGN(const auto unconfirmed, session_.writer.unconfirmed_accounts());
     for (const std::string& did : unconfirmed) {
@@ -58,9 +55,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     }
     VARVE_TRY(followed);
     parent_search_at_ = {};
-    if (missed_ != nullptr) {
-      missed_->end_at_complete_time(reached_);
-    }
+    missed_.end_at_complete_time(reached_);
     const std::int64_t recent_us = io::system_environment().now_us() -
                                    std::chrono::microseconds(run_.options.resync_wait).count();
     if (ends_in_resync_ && !resyncs_.empty() && run_.options.resync_wait.count() != 0 &&
@@ -98,9 +93,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   // The feed has every collection, so a resync stays open while it restates records of other ones.
   Result<void> take(const model::Change& change, const store::FeedRow& row) {
     using Kind = model::Change::Kind;
-    if (missed_ != nullptr) {
-      missed_->see(change, row);
-    }
+    missed_.see(change, row);
     const bool is_repeat = has_had(change, row);
     if (is_repeat && may_be_unchecked(change, row)) {
       repeated_.add(change, row);
@@ -128,17 +121,17 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   // True for a fetched record whose row the application may have deleted since. The writer decides
   // instead if it knows what was delivered.
   bool has_had(const model::Change& change, const store::FeedRow& row) const {
-    if (missed_ == nullptr || session_.writer.delivered.exists() || missed_->admits(change, row)) {
+    if (session_.writer.delivered.exists() || missed_.admits(change, row)) {
       return false;
     }
     // Another server may have the missed rest of a resync as commits of any time.
-    return !resyncs_.contains(change.did) || !missed_->interrupts_resync(change.did);
+    return !resyncs_.contains(change.did) || !missed_.interrupts_resync(change.did);
   }
 
   // A row has missed a new column or lexicon if the archive lacked its record at that time. Any
   // other row stays as it is, with the values that the application has edited.
   bool may_be_unchecked(const model::Change& fetched, const store::FeedRow& row) const {
-    const std::int64_t margin_us = run_.options.keeper->time_margin().count();
+    const std::int64_t margin_us = keeper_.time_margin().count();
     return std::max(fetched.indexed_at, INT64_MIN + margin_us) - margin_us <=
            session_.unchecked_until_us[row.table];
   }
@@ -164,13 +157,12 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   Database::Texts take_resyncs(DatabaseClock::duration quiet) {
     Database::Texts ended;
     // Only a complete listing removes rows, and a recorder that lags may yet bring the rest.
-    if (missed_ != nullptr && !run_.options.keeper->complete_us()) {
+    if (!keeper_.complete_us()) {
       return ended;
     }
     const auto limit = DatabaseClock::now() - quiet;
     std::erase_if(resyncs_, [&](const auto& resync) {
-      const bool has_ended = resync.second <= limit &&
-                             (missed_ == nullptr || !missed_->interrupts_resync(resync.first));
+      const bool has_ended = resync.second <= limit && !missed_.interrupts_resync(resync.first);
       if (has_ended) {
         ended.push_back(resync.first);
       }
@@ -179,23 +171,8 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     return ended;
   }
 
-  void warn_of_unrecorded_tables() {
-    filter_checked_at_ = DatabaseClock::now();
-    if (missed_ != nullptr) {
-      return;  // check_recorded() has asked the keeper
-    }
-    std::vector<std::string> warnings = run_.feed.unrecorded_tables();
-    for (const std::string& warning : warnings) {
-      if (std::ranges::count(run_.unrecorded, warning) == 0) {
-        run_.observer.warn(warning);
-      }
-    }
-    run_.unrecorded = std::move(warnings);
-  }
-
   bool has_news_of_gaps() const {
-    return session_.gaps.has_news() || lacking_histories_.has_news() ||
-           (missed_ != nullptr && missed_->has_news(reached_));
+    return session_.gaps.has_news() || lacking_histories_.has_news() || missed_.has_news(reached_);
   }
 
   // A pooler that is paused makes this wait.
@@ -212,9 +189,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     run_.counters.writing_since = DatabaseClock::now();
     VARVE_TRY(session_.begin(stored_, reached_));
     VARVE_TRY(session_.writer.apply(pending_));
-    if (ArchiveKeeper* const keeper = run_.options.keeper) {
-      VARVE_TRY(deactivated_writers_.report(pending_, *keeper));
-    }
+    VARVE_TRY(deactivated_writers_.report(pending_, keeper_));
     VARVE_TRY(lacking_histories_.write(session_.gaps));
     VARVE_TRY(complete_stored_rows());
     VARVE_TRY(session_.writer.sweep(ended_resyncs));
@@ -273,9 +248,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     // The time since the last poll began does not count: its rows have not been read yet.
     const auto now = DatabaseClock::now();
     const Database::Texts ended = take_resyncs(run_.options.resync_wait + (now - polled_at_));
-    if (missed_ != nullptr) {
-      missed_->end_at_complete_time(reached_);
-    }
+    missed_.end_at_complete_time(reached_);
     const bool is_due = !ended.empty() || has_news_of_gaps() ||
                         session_.writer.authors.has_news() ||
                         now - committed_at_ >= k_quiet_commit_interval;
@@ -284,10 +257,6 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       return false;
     }
     session_.report_invalid_if_due();
-    if (now - filter_checked_at_ >= k_filter_check_interval) {
-      warn_of_unrecorded_tables();
-      remember_losses(session_, reached_);
-    }
     has_rung_ = sleep_interruptibly(has_rung_ ? std::max(time, k_least_wait_after_ring) : time,
                                     run_.options.new_rows);
     polled_at_ = DatabaseClock::now();
@@ -305,20 +274,21 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       return {};
     }
     StoreProbe probe(run_.format, view);
-    return session_.pass(NewListedGap{probe, gap, reached_});
+    return session_.pass(NewListedGap{probe, gap});
   }
 
   void add(Finding finding) override {
     if (finding.code != model::k_recorded_gap) {  // listed() and interrupted() report those
-      continues_after(session_.pass_finding(std::move(finding), true), State::stopping);
+      continues_after(session_.pass_finding(std::move(finding)), State::stopping);
     }
   }
 
   DatabaseSession& session_;
   DatabaseRun& run_ = session_.run;
-  MissedTimes* const missed_ = session_.missed ? &*session_.missed : nullptr;
+  ArchiveKeeper& keeper_ = *run_.options.keeper;
+  MissedTimes& missed_ = session_.missed;
   IndexBuilder indexes_{session_};
-  LackingHistories lacking_histories_{session_.database, run_.layout, run_.options.keeper};
+  LackingHistories lacking_histories_{session_.database, run_.layout, keeper_};
   DeactivatedWriters deactivated_writers_{session_.database, run_.layout};
   State state_ = State::following;
   Error reason_;  // why it left the state `following`
@@ -328,7 +298,6 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   PendingChanges repeated_;  // fetched records whose stored rows may be unchecked
   // When each last restated a record.
   std::map<std::string, DatabaseClock::time_point, std::less<>> resyncs_;
-  DatabaseClock::time_point filter_checked_at_;
   DatabaseClock::time_point committed_at_ = DatabaseClock::now();
   DatabaseClock::time_point rejected_counted_at_ = committed_at_;
   DatabaseClock::time_point polled_at_ = DatabaseClock::now();

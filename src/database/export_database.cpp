@@ -32,9 +32,6 @@ Result<void> run_session(DatabaseRun& run, Database& database, io::FileSystem& f
   for (;; sleep_interruptibly(k_resume_interval)) {
     DatabaseSession session{run, database};
     VARVE_ASSIGN(const auto stored, set_up(session));
-    if (stored && run.options.dry_run) {
-      return {};
-    }
     if (stored) {
       return follow_changes(session, *stored, files);
     }
@@ -64,9 +61,6 @@ class DatabaseExporter {
       return exports::usage_error("--prefix: expected lower-case letters, digits and underscores");
     }
     const bool is_file = !options_.sqlite_path.empty();
-    if (options_.dry_run && is_file) {
-      VARVE_TRY(files_.identity_of(options_.sqlite_path));  // opening would create it
-    }
     Result<void> started = start(options_.choice);
     const bool may_depend_on_database =
         !started && started.error().code == ErrorCode::invalid_argument &&
@@ -75,23 +69,22 @@ class DatabaseExporter {
     return may_depend_on_database ? Result<void>() : started;
   }
 
-  Result<std::unique_ptr<Database>> connect(Access access) const {
+  Result<std::unique_ptr<Database>> connect() const {
     if (options_.sqlite_path.empty()) {
-      return open_postgres(options_.postgres_url, options_.prefix, access);
+      return open_postgres(options_.postgres_url, options_.prefix);
     }
-    return open_sqlite(files_, options_.sqlite_path, options_.prefix, access);
+    return open_sqlite(files_, options_.sqlite_path, options_.prefix);
   }
 
-  Result<Verdict> run(Database& database) {
+  Result<void> run(Database& database) {
     // The user may have renamed an application's tables since the last connection.
     if (!is_bound_ || is_app()) {
       VARVE_TRY(bind(database, [keeper = options_.keeper](std::string_view collection) {
-        return keeper == nullptr || keeper->records(collection);
+        return keeper->records(collection);
       }));
       is_bound_ = true;
     }
-    VARVE_TRY(run_session(*run_, database, files_));
-    return run_->verdict;
+    return run_session(*run_, database, files_);
   }
 
   Result<void> check_tables(Database& database, const RecordsCollection& records) {
@@ -169,7 +162,6 @@ class SilentDatabaseObserver final : public DatabaseObserver {
   void add(Finding) override {}
   void warn(const std::string&) override {}
   void say(const std::string&) override {}
-  void would_remove(const std::string&, const std::string&) override {}
 };
 
 }  // namespace
@@ -180,13 +172,14 @@ Result<void> check_database(const Format& format, io::FileSystem& files,
   DatabaseCounters counters;
   DatabaseExporter exporter(format, files, options, observer, counters);
   VARVE_TRY(exporter.check());
-  VARVE_ASSIGN(const auto database, exporter.connect(Access::feed));
+  VARVE_ASSIGN(const auto database, exporter.connect());
   return exporter.check_tables(*database, records);
 }
 
-Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
-                              const DatabaseOptions& options, DatabaseObserver& observer,
-                              DatabaseCounters& counters) {
+Result<void> keep_database(const Format& format, io::FileSystem& files,
+                           const DatabaseOptions& options, DatabaseObserver& observer,
+                           DatabaseCounters& counters) {
+  VARVE_ENSURE(options.keeper != nullptr);
   DatabaseExporter exporter(format, files, options, observer, counters);
   VARVE_TRY(exporter.check());
   for (const std::string& text : query::missing_spellings(options.containing)) {
@@ -199,7 +192,7 @@ Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
   bool has_connected = false;
   for (auto pause = k_first_reconnect;; pause = std::min(2 * pause, k_longest_reconnect)) {
     const std::int64_t transactions = counters.transactions;
-    auto database = exporter.connect(options.keeper != nullptr ? Access::feed : Access::exporter);
+    auto database = exporter.connect();
     // After a failure, only the feed's own progress shows that the database can be written.
     if (database && said.empty() && counters.health == DatabaseCounters::Health::waiting) {
       counters.health = DatabaseCounters::Health::writing;

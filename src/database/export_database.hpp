@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// `export --follow`: keeps tables of SQLite or PostgreSQL equal to a store's live tables.
+// The exporter of a feed, which keeps tables of SQLite or PostgreSQL equal to a store's live
+// tables.
 #pragma once
 
 #include <cstdint>
@@ -16,11 +17,12 @@
 
 namespace varve::database {
 
-// Runs until `source.idle_exit`, an error that waiting cannot remove, or base::Interrupted, and
-// returns the worst verdict of what it skipped. The database is consistent however it ends.
-Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
-                              const DatabaseOptions& options, DatabaseObserver& observer,
-                              DatabaseCounters& counters);
+// Runs until `source.idle_exit`, an error that waiting cannot remove, or base::Interrupted. It
+// passes every listed gap and a changed archive, and stops at damage. The database is consistent
+// however it ends.
+Result<void> keep_database(const Format& format, io::FileSystem& files,
+                           const DatabaseOptions& options, DatabaseObserver& observer,
+                           DatabaseCounters& counters);
 
 using RecordsCollection = std::function<bool(std::string_view collection)>;
 

@@ -156,8 +156,8 @@ Result<void> DatabaseLoad::refresh(std::size_t table, Rows some,
                                    const std::function<Result<void>(Rows)>& seen,
                                    Difference* difference) {
   const DatabaseLayout::Table& target = session.run.layout.tables[table];
-  // A feed's new column must not bring back the rows that the application has deleted.
-  const bool only_stored = session.missed && !session.run.must_reconcile;
+  // A new column must not bring back the rows that the application has deleted.
+  const bool only_stored = !session.run.must_reconcile;
   std::unordered_map<std::string, std::string> cids;
   if (only_stored || guarded_seq || difference != nullptr) {
     VARVE_ASSIGN(cids, session.writer.stored_cids(target, some, only_stored));
@@ -194,9 +194,6 @@ Result<void> DatabaseLoad::refresh(std::size_t table, Rows some,
   }
   if (seen) {
     VARVE_TRY(seen(decided));
-  }
-  if (session.run.options.dry_run) {
-    return {};
   }
   const auto write = [&]() -> Result<void> {
     VARVE_TRY(session.writer.put(target, completed, DatabaseWriter::Put::complete));

@@ -43,14 +43,11 @@ Result<LoadPlan> plan_load(DatabaseLoad& load, const std::optional<model::Cursor
                       .has_old_table = new_tables != std::ssize(needs),
                       .has_new_columns = std::ranges::count(needs, TableNeed::new_columns) != 0,
                       .reconciles = run.must_reconcile,
-                      .has_other_filters = load.has_other_filters,
                       .has_history = run.options.notes_deliveries};
   VARVE_ASSIGN(planned.how,
                model::check_cursor(place.value_or(model::Cursor()), extent, run.format, *log));
   VARVE_ASSIGN(planned.gaps, model::list_gaps(*log));
-  if (run.options.keeper != nullptr) {
-    add_keepers_facts(run, needs, planned);
-  }
+  add_keepers_facts(run, needs, planned);
   VARVE_ASSIGN(const LoadLimits limits, load.session.meet(planned));
   if (limits.last_seq) {
     load.rows.seq_last = limits.last_seq;

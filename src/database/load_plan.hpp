@@ -17,8 +17,8 @@ struct LoadPlan {
 };
 
 // Sets the snapshot, the rows and the guards of `load`, and changes no table. `place` is the
-// database's cursor, which a new one lacks, and `needs` is by table. Fails if the load could undo
-// changes that the database has read, and the options do not say which side to trust.
+// database's cursor, which a new one lacks, and `needs` is by table. Fails if the archive has
+// changed since resume().
 Result<LoadPlan> plan_load(DatabaseLoad& load, const std::optional<model::Cursor>& place,
                            std::span<const TableNeed> needs);
 

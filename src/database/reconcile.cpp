@@ -48,7 +48,7 @@ class Reconcile {
       VARVE_ASSIGN(excluded, excluded_accounts());
     }
     // Those that the archive has are put again. Other filters may exclude any of them.
-    if (!run_.options.dry_run && (removes_absent || load_.has_other_filters)) {
+    if (removes_absent || load_.has_other_filters) {
       VARVE_TRY(writer_.waiting.remove_where(load_.has_other_filters ? "1 = 1" : within));
     }
     for (const std::size_t at : tables_) {
@@ -56,12 +56,6 @@ class Reconcile {
       VARVE_TRY(database_.run(doubting(table, removes_absent ? within : "1 = 0")));
       VARVE_TRY(database_.for_keys(doubting(table, within + " and did " + is_key_), excluded));
       VARVE_TRY(settle(at));
-    }
-    // A dry run names its rows last, since damage in a later table would prevent every removal.
-    if (run_.options.dry_run) {
-      for (const std::size_t at : tables_) {
-        VARVE_TRY(remove_doubted(layout_.tables[at]));
-      }
     }
     VARVE_TRY(database_.run("drop table varve_doubted"));
     return {};
@@ -80,40 +74,30 @@ class Reconcile {
   // Before a guarded gap, the archive only supplies the accounts that the database lacks.
   Result<void> replay(const Predicate& rows, bool is_guarded) {
     const SqlTable folded{"varve_folded", layout_.accounts.columns};
-    const bool folds = !run_.options.dry_run;
-    if (folds) {
-      VARVE_TRY(database_.run(
-          base::format("create temporary table varve_folded as select {} from {} where 1 = 0",
-                       folded.column_list(), layout_.own("accounts"))));
-      VARVE_TRY(database_.run("create unique index varve_folded_did on varve_folded (did)"));
-      VARVE_TRY(writer_.status_times.remember_takedowns());
-    }
+    VARVE_TRY(database_.run(
+        base::format("create temporary table varve_folded as select {} from {} where 1 = 0",
+                     folded.column_list(), layout_.own("accounts"))));
+    VARVE_TRY(database_.run("create unique index varve_folded_did on varve_folded (did)"));
+    VARVE_TRY(writer_.status_times.remember_takedowns());
     const auto write = [&](const PendingChanges& changes) -> Result<void> {
       VARVE_TRY(is_guarded ? Result<void>() : doubt(changes));
-      if (!folds) {
-        return {};
-      }
       return writer_.put_accounts(folded, changes, run_.options.trust == Trust::archive);
     };
     VARVE_TRY(load_.replay(rows, !is_guarded, write));
-    if (folds) {
-      VARVE_TRY(writer_.merge_accounts(folded, is_guarded));
-      VARVE_TRY(database_.run("drop table varve_folded"));
-      VARVE_TRY(writer_.status_times.forget_takedowns());
-    }
-    return {};
+    VARVE_TRY(writer_.merge_accounts(folded, is_guarded));
+    VARVE_TRY(database_.run("drop table varve_folded"));
+    return writer_.status_times.forget_takedowns();
   }
 
   Result<void> doubt(const PendingChanges& changes) {
     Database::Texts cut;
     for (const auto& [did, last] : changes.cuts) {
       cut.push_back(did);
-      const auto& missed = load_.session.missed;
-      if (last.reset_us > recent_us_ || (missed && missed->interrupts_resync(did))) {
+      if (last.reset_us > recent_us_ || load_.session.missed.interrupts_resync(did)) {
         resyncing_.push_back(did);
       }
     }
-    if (writer_.waiting.exists() && !run_.options.dry_run) {
+    if (writer_.waiting.exists()) {
       VARVE_TRY(database_.for_keys(
           base::format("delete from {} where did {}", layout_.own(k_waiting_table), is_key_), cut));
     }
@@ -122,8 +106,7 @@ class Reconcile {
       VARVE_TRY(database_.for_keys(doubting(table, "did " + is_key_), cut));
       if (const auto own = changes.tables.find(at); own != changes.tables.end()) {
         VARVE_TRY(database_.for_keys(doubting(table, "uri " + is_key_), own->second.removals));
-        VARVE_TRY(run_.options.dry_run ? Result<void>()
-                                       : writer_.unlist(table, own->second.removals));
+        VARVE_TRY(writer_.unlist(table, own->second.removals));
       }
     }
     return {};
@@ -238,9 +221,6 @@ class Reconcile {
       }
       VARVE_TRY(database_.for_keys("delete" + doubted(table) + " and uri " + is_key_, kept));
       VARVE_TRY(database_.for_keys(doubting(table, "uri " + is_key_), others));
-      if (run_.options.dry_run) {
-        return {};
-      }
       return writer_.waiting.remove(table, others);
     };
     DatabaseLoad::Difference difference;
@@ -254,11 +234,9 @@ class Reconcile {
     }
     // A resync may continue, or have its rest in a gap, so its rows wait as they do in the feed.
     const std::string open = doubted(table) + " and did " + is_key_;
-    if (!run_.options.dry_run) {
-      VARVE_TRY(database_.for_keys(base::format("insert into {} select *{} on conflict do nothing",
-                                                layout_.own("varve_unconfirmed"), open),
-                                   resyncing_));
-    }
+    VARVE_TRY(database_.for_keys(base::format("insert into {} select *{} on conflict do nothing",
+                                              layout_.own("varve_unconfirmed"), open),
+                                 resyncing_));
     VARVE_ASSIGN(const auto all, database_.run("select count(*)" + doubted(table)));
     VARVE_TRY(database_.for_keys("delete" + open, resyncing_));
     VARVE_ASSIGN(const auto count, database_.run("select count(*)" + doubted(table)));
@@ -267,17 +245,14 @@ class Reconcile {
       run_.observer.say(base::format(
           "the number rises to {} unless a recent resync sends the other rows again", all.front()));
     }
-    if (run_.options.dry_run) {
-      return {};
-    }
     return remove_doubted(table);
   }
 
   void announce(const Table& table, const std::string& removed,
                 const DatabaseLoad::Difference& difference) {
-    run_.observer.say(base::format("--reconcile {} remove {} row(s) from {}, add {} and change {}",
-                                   run_.options.dry_run ? "would" : "will", removed, table.name,
-                                   difference.added, difference.changed));
+    run_.observer.say(
+        base::format("--reconcile will remove {} row(s) from {}, add {} and change {}", removed,
+                     table.name, difference.added, difference.changed));
     if (load_.guarded_seq) {
       const std::string kept = base::format(
           "the database may have read what the archive lacks after seq {}, so {} keeps its earlier "
@@ -303,13 +278,7 @@ class Reconcile {
         return {};
       }
       after = uris.back();
-      if (!run_.options.dry_run) {
-        VARVE_TRY(writer_.remove(table, uris));
-        continue;
-      }
-      for (const std::string& uri : uris) {
-        run_.observer.would_remove(table.name, uri);
-      }
+      VARVE_TRY(writer_.remove(table, uris));
     }
   }
 
@@ -331,8 +300,7 @@ Result<void> DatabaseLoad::see_unread_events(const model::Cursor& place) {
   // About 100 MB. The changes of any further events count as those of the reconcile.
   constexpr std::size_t k_max_unread_events = 500'000;
   ChangeWatch& changes = session.writer.changes;
-  // Only with a keeper is the cursor known to be one of this archive.
-  if (!changes.is_on() || !session.missed) {
+  if (!changes.is_on()) {
     return {};
   }
   Predicate unread = rows;

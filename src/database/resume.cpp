@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Where an exporter with a keeper continues. A repair can take the cursor's row, give its event
+// Where an exporter continues. A repair can take the cursor's row, give its event
 // another seq, or begin a new archive. An event keeps its time, so the exporter then continues
 //
 // 1. after the row that has the cursor's fingerprint;
@@ -26,7 +26,7 @@ class Resumption {
   Resumption(DatabaseSession& session, MissedTimes& missed, StoreView& log, model::LogExtent extent)
       : session_(session), missed_(missed), log_(log), extent_(std::move(extent)) {}
 
-  // The two services that kept this database before could not close the gaps that they passed.
+  // `export --follow` of release 0.9 and earlier could not close the gaps that it passed.
   Result<void> take_over_gaps() {
     VARVE_ASSIGN(const auto gaps, model::list_gaps(log_));
     for (const model::LogGap& gap : gaps) {
@@ -203,10 +203,10 @@ class Resumption {
 }  // namespace
 
 Result<void> recall_last_events(DatabaseSession& session, const model::Cursor& cursor) {
-  if (!session.missed || !cursor.time_us) {
+  if (!cursor.time_us) {
     return {};
   }
-  MissedTimes& missed = *session.missed;
+  MissedTimes& missed = session.missed;
   // Without a fingerprint, the time is only that of the cursor's segment.
   if (cursor.fingerprint ? missed.read_us() >= cursor.time_us : missed.read_us().has_value()) {
     return {};
@@ -225,9 +225,8 @@ Result<void> recall_last_events(DatabaseSession& session, const model::Cursor& c
   return session.run.feed.replay(snapshot, std::move(rows), see, ignored);
 }
 
-Result<bool> resume_with_keeper(DatabaseSession& session, std::optional<model::Cursor>& cursor) {
-  MissedTimes& missed =
-      session.missed.emplace(session.database, session.run.layout, session.run.options);
+Result<bool> resume(DatabaseSession& session, std::optional<model::Cursor>& cursor) {
+  MissedTimes& missed = session.missed;
   VARVE_ASSIGN(const bool is_first_run, missed.read());
   if (!cursor) {
     return true;

@@ -5,21 +5,16 @@
 #include <utility>
 #include <vector>
 
-#include "base/ensure.hpp"
 #include "base/format.hpp"
 #include "base/whole_number.hpp"
-#include "database/gaps/descriptions.hpp"
 
 namespace varve::database {
 
 Result<LoadLimits> DatabaseSession::meet(const GapOccasion& occasion) {
   const DatabaseFacts facts{.ledger = gaps,
-                            .can_fetch = missed.has_value(),
-                            .read_us = missed ? missed->read_us() : std::nullopt,
-                            .earlier_read_us = missed ? missed->earlier_read_us() : std::nullopt,
-                            .committed_us = run.counters.last_time_us,
+                            .read_us = missed.read_us(),
+                            .earlier_read_us = missed.earlier_read_us(),
                             .trust = run.options.trust,
-                            .allows_gaps = run.options.source.allow_gap,
                             .archive = run.options.source.path};
   VARVE_ASSIGN(GapDecision decision, decide(facts, occasion));
   for (const std::string& warning : decision.warnings) {
@@ -29,9 +24,8 @@ Result<LoadLimits> DatabaseSession::meet(const GapOccasion& occasion) {
     return std::unexpected(*std::move(decision.refusal));
   }
   static_cast<KnownGaps&>(gaps) = std::move(decision.ledger);
-  VARVE_ENSURE(missed || decision.fetches.empty());
   for (const MissedSpan& span : decision.fetches) {
-    missed->add(span.since_us, span.until_us, span.description);
+    missed.add(span.since_us, span.until_us, span.description);
   }
   return decision.load;
 }
@@ -41,40 +35,17 @@ Result<void> DatabaseSession::pass(const GapOccasion& occasion) {
   return {};
 }
 
-void remember_losses(DatabaseSession& session, const model::Cursor& cursor) {
-  if (session.missed) {
-    return;  // with a keeper, a new column brings back no row
-  }
-  model::Snapshot snapshot = nullptr;
-  const auto log = session.run.feed.view(snapshot);
-  if (!log) {
-    return;  // the feed reports an archive that cannot be read
-  }
-  const auto gaps = model::list_gaps(**log).value_or(std::vector<model::LogGap>());
-  for (const model::LogGap& gap : gaps) {
-    if (gap.origin == model::GapOrigin::own_loss && gap.first <= cursor.last &&
-        session.gaps.state_of(gap) == GapState::unknown) {
-      session.gaps.note(gap, GapState::unknown);
-    }
-  }
-}
-
-Result<void> DatabaseSession::pass_finding(Finding finding, bool may_skip_damage) {
+Result<void> DatabaseSession::pass_finding(Finding finding) {
   if (finding.verdict == Verdict::torn ||
       !reported.insert(base::format("{} {} {}", finding.file, finding.offset, finding.message))
            .second) {
     return {};  // the end of a growing log, or what another pass of a load has met
   }
-  may_skip_damage = may_skip_damage && !missed;  // a keeper repairs it
   Result<void> passed;
-  if (finding.severity == Severity::error && run.options.source.allow_gap && may_skip_damage) {
-    run.verdict = worse(run.verdict, finding.verdict);
-    passed = pass(SkippedDamage{describe_damage(finding)});
-  } else if (finding.severity == Severity::error) {
-    passed = fail(error_code(finding.verdict), finding.code,
-                  std::string("the export stopped before the damage; repair the archive") +
-                      (may_skip_damage ? ", or pass --allow-gap to skip the damaged rows" : ""),
-                  run.options.source.path);
+  if (finding.severity == Severity::error) {
+    passed =
+        fail(error_code(finding.verdict), finding.code,
+             "the export stopped before the damage; repair the archive", run.options.source.path);
   }
   run.observer.add(std::move(finding));
   return passed;
@@ -139,17 +110,13 @@ Result<void> DatabaseSession::begin(const model::Cursor& stored, const model::Cu
 
 Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
   VARVE_ASSIGN(const std::int64_t new_gaps, gaps.write());
-  bool has_closed_gap = false;
-  if (missed) {
-    const std::size_t open_gaps = missed->open_gaps();
-    VARVE_ASSIGN(const auto corrected_since_us, missed->write(cursor));
-    if (corrected_since_us) {
-      gaps.note_corrections_since(*corrected_since_us);
-      VARVE_TRY(gaps.write());
-    }
-    has_closed_gap = missed->open_gaps() < open_gaps;
+  const std::size_t open_gaps = missed.open_gaps();
+  VARVE_ASSIGN(const auto corrected_since_us, missed.write(cursor));
+  if (corrected_since_us) {
+    gaps.note_corrections_since(*corrected_since_us);
+    VARVE_TRY(gaps.write());
   }
-  if (new_gaps != 0 || has_closed_gap) {
+  if (new_gaps != 0 || missed.open_gaps() < open_gaps) {
     VARVE_TRY(writer.authors.doubt_all());
   }
   VARVE_TRY(writer.authors.write());
@@ -157,10 +124,8 @@ Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
   VARVE_TRY(database.run("commit"));
   writer.authors.committed();
   run.committed = cursor;
-  if (missed) {
-    run.options.keeper->awaits_first_row = !cursor.last;
-    missed->report();
-  }
+  run.options.keeper->awaits_first_row = !cursor.last;
+  missed.report();
   DatabaseCounters& counters = run.counters;
   const DatabaseWriter::Outcome outcome = writer.committed();
   if (outcome.waiting != 0) {

@@ -23,9 +23,7 @@ struct DatabaseRun {
   DatabaseLayout layout{feed, options.prefix};
   bool must_reconcile = options.reconcile;
   Rejections rejections = {};
-  Verdict verdict = Verdict::clean;
   std::optional<model::Cursor> committed = {};  // the last cursor that this run has stored
-  std::vector<std::string> unrecorded = {};     // the warnings of such tables that were given
   std::vector<std::string> notes = {};          // see AppTables
   std::string renaming = {};
 };
@@ -36,17 +34,18 @@ struct DatabaseSession {
   DatabaseWriter writer{database, run.layout, run.options, run.rejections,
                         run.counters.open_refusals};
   GapLedger gaps{database, run.layout};
-  std::set<std::string> reported = {};     // findings
-  std::optional<MissedTimes> missed = {};  // with a keeper, once set_up() has begun
-  std::string place_version = {};          // SqlDialect::row_version of the stored cursor
+  MissedTimes missed{database, run.layout, run.options};
+  std::set<std::string> reported = {};  // findings
+  std::string place_version = {};       // SqlDialect::row_version of the stored cursor
   // By table, after set_up(): TableEntry::unchecked_until_us.
   std::vector<std::optional<std::int64_t>> unchecked_until_us = {};
   std::vector<IndexedColumn> missing_indexes = {};  // set_up() leaves them to an IndexBuilder
 
-  // Applies what decide() says, for the next commit. All three fail if the export must stop there.
+  // Applies what decide() says, for the next commit. Both fail if the export must stop there.
   Result<LoadLimits> meet(const GapOccasion& occasion);
   Result<void> pass(const GapOccasion& occasion);
-  Result<void> pass_finding(Finding finding, bool may_skip_damage);
+  // Reports a scan's finding once. Fails at damage, which the keeper repairs.
+  Result<void> pass_finding(Finding finding);
   // Begins a transaction after set_up(), which moves the cursor. Fails if another client has
   // changed the `stored` one, or has renamed a table or a column.
   Result<void> begin(const model::Cursor& stored, const model::Cursor& reached);
@@ -60,20 +59,16 @@ struct DatabaseSession {
 };
 
 // Creates and loads what is missing, or reconciles, and returns the stored cursor. Nullopt, with
-// nothing changed, while a keeper's archive has not yet reached the database's time.
+// nothing changed, while the archive has not yet reached the database's time.
 Result<std::optional<model::Cursor>> set_up(DatabaseSession& session);
 // Fails if set_up() would refuse the existing tables. It commits nothing.
 Result<void> check_set_up(DatabaseSession& session);
 
-// The parts of set_up() for a keeper; see resume.cpp. The first moves the stored cursor, if there
+// Two parts of set_up(); see resume.cpp. The first moves the stored cursor, if there
 // is one, to where the feed continues. It returns false if that is not known yet.
-Result<bool> resume_with_keeper(DatabaseSession& session, std::optional<model::Cursor>& cursor);
+Result<bool> resume(DatabaseSession& session, std::optional<model::Cursor>& cursor);
 // For a cursor that has moved without the feed.
 Result<void> recall_last_events(DatabaseSession& session, const model::Cursor& cursor);
-
-// Notes the archive's losses behind the cursor. The feed never meets them, and the archive may lose
-// its list before a load needs it.
-void remember_losses(DatabaseSession& session, const model::Cursor& cursor);
 
 // `source` is a quoted name, or a subquery with an alias.
 Result<std::int64_t> count_rows(Database& database, const std::string& source);

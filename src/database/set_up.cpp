@@ -38,14 +38,12 @@ class DatabaseSetUp final : private FindingSink {
     VARVE_TRY(session_.writer.delivered.open());
     VARVE_TRY(session_.writer.waiting.open());
     VARVE_TRY(session_.open_changes());
-    if (options_.keeper != nullptr) {
-      VARVE_ASSIGN(const bool has_place, resume_with_keeper(session_, place_));
-      if (!has_place) {
-        VARVE_TRY(database_.run("rollback"));
-        return std::nullopt;
-      }
-      reached_ = place_.value_or(reached_);
+    VARVE_ASSIGN(const bool has_place, resume(session_, place_));
+    if (!has_place) {
+      VARVE_TRY(database_.run("rollback"));
+      return std::nullopt;
     }
+    reached_ = place_.value_or(reached_);
     return prepare_tables();
   }
 
@@ -92,17 +90,8 @@ class DatabaseSetUp final : private FindingSink {
     if (loads_all_ || has_need(Need::first_load) || has_need(Need::new_columns)) {
       run_.counters.loading = 1;
       VARVE_TRY(prepare_load());
-    } else {
-      remember_losses(session_, reached_);
     }
     VARVE_TRY(miss_account_pause());
-    if (options_.dry_run) {
-      VARVE_TRY(database_.run("rollback"));
-      VARVE_TRY(database_.run("begin"));  // it writes only temporary tables
-      VARVE_TRY(load_.reconcile(needs_));
-      VARVE_TRY(Result<void>(damage_));
-      return reached_;
-    }
     VARVE_TRY(change_existing_tables());
     VARVE_TRY(load_and_commit());
     VARVE_TRY(recheck_tables());
@@ -348,12 +337,12 @@ class DatabaseSetUp final : private FindingSink {
 
   // Every table has kept the rows of the other accounts, including those that were deleted since.
   Result<void> miss_account_pause() {
-    const auto pause = session_.missed ? options_.keeper->account_pause() : std::nullopt;
+    const auto pause = options_.keeper->account_pause();
     if (!pause) {
       return {};
     }
     const std::string text = describe_account_pause(*pause);
-    if (session_.missed->has(text)) {
+    if (session_.missed.has(text)) {
       return {};  // or the part that has been fetched would open again
     }
     return session_.pass(MissedSpan{pause->since_us, pause->until_us, text});
@@ -377,8 +366,6 @@ class DatabaseSetUp final : private FindingSink {
     if (lacks_delivered()) {
       VARVE_TRY(create_delivered());
     }
-    // Rewriting rows would undo the changes that the damage hides.
-    may_skip_damage_ = !run_.must_reconcile && !has_need(Need::new_columns);
     const std::int64_t loaded_before = run_.counters.loaded;
     Database::Texts new_collections;
     for (std::size_t at = 0; at < needs_.size() && damage_; ++at) {
@@ -443,7 +430,7 @@ class DatabaseSetUp final : private FindingSink {
   }
 
   void pass(Finding finding) {
-    if (auto passed = session_.pass_finding(std::move(finding), may_skip_damage_); damage_) {
+    if (auto passed = session_.pass_finding(std::move(finding)); damage_) {
       damage_ = std::move(passed);
     }
   }
@@ -454,7 +441,7 @@ class DatabaseSetUp final : private FindingSink {
   const DatabaseOptions& options_ = run_.options;
   const DatabaseLayout& layout_ = run_.layout;
   const std::string place_table_ = layout_.own("varve_place");
-  Result<void> damage_;  // the first that the load may not skip
+  Result<void> damage_;  // the first that the load has met
   DatabaseLoad load_{session_, *this, damage_};
   std::optional<model::Cursor> place_;  // absent in a new database
   model::Cursor reached_;
@@ -466,7 +453,6 @@ class DatabaseSetUp final : private FindingSink {
   // Otherwise a new table costs nothing for the rows of the others, during which SQLite is locked.
   bool loads_all_ = false;
   bool lacks_accounts_ = false;
-  bool may_skip_damage_ = false;
 };
 
 }  // namespace

@@ -98,8 +98,8 @@ Result<std::string> export_form(const ExportOptions& options) {
   if (options.partition_by && form != "parquet") {
     return usage_error("--partition-by applies only to --to parquet");
   }
-  if ((options.apply_deletes || options.null_partitions) && !options.partition_by) {
-    return usage_error("--apply-deletes and --null-partitions apply only with --partition-by");
+  if (options.apply_deletes && !options.partition_by) {
+    return usage_error("--apply-deletes applies only with --partition-by");
   }
   if ((options.spreadsheet || options.bom) && form != "csv") {
     return usage_error(std::string(options.bom ? "--bom" : "--spreadsheet") +

@@ -36,7 +36,6 @@ struct ExportOptions {
   std::optional<std::uint64_t> row_group = {};
   std::optional<std::string> partition_by = {};
   bool apply_deletes = false;
-  bool null_partitions = false;
   std::string hidden_dir = {};    // for the rows of hidden accounts; empty: OUTPUT.hidden
   std::string installation = {};  // has lib/varve/libduckdb.so; empty: that of the running program
   // ClickHouse; `batch` also applies to a dataset.

@@ -125,9 +125,8 @@ void Round::keep_database(database::DatabaseOptions database, const std::functio
     });
     // A second reconcile, after a repair, would bring back the rows that were deleted since.
     database.reconcile = database.reconcile && counters_.database.transactions == 0;
-    const auto kept = database::keep_database(jss::format(), world_.files, database, observer_,
-                                              counters_.database);
-    note_fault(Part::exporter, kept ? Result<void>() : std::unexpected(kept.error()));
+    note_fault(Part::exporter, database::keep_database(jss::format(), world_.files, database,
+                                                       observer_, counters_.database));
   } catch (const base::Interrupted&) {
     return;  // the database is at its last commit
   } catch (const std::bad_alloc&) {

@@ -25,7 +25,8 @@ namespace varve::feed {
 
 namespace {
 
-// --lexicon gives a table its whole NSID if a type of Bluesky's has taken the short name.
+// `feed --lexicon` of release 0.9 gave a table its whole NSID if a type of Bluesky's had taken the
+// short name.
 void accept_whole_names(const jss::TableCatalog& catalog, std::vector<std::string>& given) {
   for (std::string& name : given) {
     const auto table = std::ranges::find(catalog.tables, name, [](const jss::TableSpec& one) {
@@ -210,12 +211,11 @@ Result<void> choose_tables(FeedOptions& options) {
     }
   }
   if (types.empty() && retired.empty()) {
-    return fail(
-        ErrorCode::invalid_argument, model::k_table_option,
-        options.is_app && chosen.empty()
-            ? "the lexicons define only Bluesky's record types; name those that you need "
-              "with --table"
-            : "pass --table with a table of live records, such as posts, or --lexicon or --app");
+    return fail(ErrorCode::invalid_argument, model::k_table_option,
+                options.is_app && chosen.empty()
+                    ? "the lexicons define only Bluesky's record types; name those that you need "
+                      "with --table"
+                    : "pass --table with a table of live records, such as posts, or --app");
   }
   for (const std::string& warning : catalog->warnings) {
     options.record.notify("warning: " + warning);

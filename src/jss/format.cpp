@@ -104,7 +104,7 @@ constexpr OptionSpec k_options[] = {
     {"lexicon",
      "PATH...",
      "a lexicon or a directory of them; adds a table for each record type",
-     "export feed follow sql",
+     "export follow sql",
      {}},
     // For the bindings; `export` has a --table of its own.
     {model::k_table_option,

@@ -45,7 +45,7 @@ class ApplicationTest(RecordTest):
         return account
 
     def words(self):
-        return ["--lexicon", self.lexicons, "--history", *self.network.options()]
+        return ["--app", self.lexicons, "--history", *self.network.options()]
 
     def deliver(self):
         wait_until(lambda: self.stream.taken == len(self.network.events))

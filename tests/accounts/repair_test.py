@@ -82,7 +82,7 @@ class DeactivatedWriter(App):
         wait_until(lambda: self.shown() == ["2999", "bob", "new", "new", "old"])
 
     def test_a_feed_that_may_not_ask_warns(self):
-        self.words = lambda: ["--lexicon", self.lexicons, "--prefix", "plain_",
+        self.words = lambda: ["--app", self.lexicons, "--prefix", "plain_",
                               "--archive", self.directory / "plain"]
         self.feed()
         self.ada.announce("deactivated")

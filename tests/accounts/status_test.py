@@ -188,7 +188,7 @@ class Statuses(ApplicationTest):
         self.server.requests.clear()
         bob.put(NOTE, "b2", {"text": "b2"})
         self.deliver()
-        varve("feed", self.stream.url, "-o", self.database, "--lexicon", self.lexicons,
+        varve("feed", self.stream.url, "-o", self.database, "--app", self.lexicons,
               "--catch-up")
         cyd.put(NOTE, "c2", {"text": "c2"})
         self.feed()

@@ -133,19 +133,20 @@ def postgres():
 
 
 def keep_current(at, database):
-    varve("export", at.path, "--follow", "--table", "posts", "--idle-exit", "1ms",
-          *database.target, says=EXPORTED)
+    """A feed gets the rows of a shared archive from its server."""
+    varve("feed", at.path, "--from", 1, "--catch-up", "--table", "posts", "--archive", "own",
+          *database.target, says="^varve: ")
     same([tuple(row) for row in database.rows("select uri, text from posts order by seq")],
-         posts(at.model))
+         posts(at.store.model))
 
 
-@way("export.follow")
-def follow_into_sqlite(at):
+@way("feed.from")
+def feed_into_sqlite(at):
     keep_current(at, databases.Sqlite(pathlib.Path("app.db")))
 
 
-@way("export.postgres")
-def follow_into_postgres(at):
+@way("feed.postgres")
+def feed_into_postgres(at):
     keep_current(at, postgres().database())
 
 

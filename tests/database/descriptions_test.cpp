@@ -56,10 +56,6 @@ TEST(StoredDescriptions, OfMissedTimes) {
   EXPECT_EQ(describe_account_pause({k_noon_us, k_evening_us}),
             "the archive recorded only some accounts from 2026-01-01T12:00:00.000000Z to "
             "2026-01-01T18:00:00.000001Z");
-  Finding finding;
-  finding.file = "seg_0000000001.jss";
-  finding.offset = 256;
-  EXPECT_EQ(describe_damage(finding), "seg_0000000001.jss is unreadable at offset 256");
 }
 
 // varve_waiting has the numbers, and varve_columns the names.

@@ -39,7 +39,6 @@ class SevenRows final : public ArchiveProbe {
     return cursor_at(*(std::ranges::upper_bound(k_seqs, seq) - 1));
   }
   Result<model::GapPlace> place(const model::Gap&) override { return model::GapPlace{4, 40, 70}; }
-  bool has_lost_start() override { return true; }
 
  private:
   static constexpr std::array<std::uint64_t, 7> k_seqs{1, 2, 3, 4, 7, 8, 9};
@@ -91,7 +90,7 @@ class GapCase {
     return outcome(planned);
   }
   std::string cursor_break(Continues kind) { return outcome(CursorBreak{{kind, gap_}}); }
-  std::string listed_gap() { return outcome(NewListedGap{archive_, gap_, cursor_.value()}); }
+  std::string listed_gap() { return outcome(NewListedGap{archive_, gap_}); }
 
  private:
   bool has(std::string_view word) const { return base::lists_word(words_, word); }
@@ -108,13 +107,11 @@ class GapCase {
 
   std::string outcome(const GapOccasion& occasion) {
     const DatabaseFacts facts{.ledger = ledger_,
-                              .can_fetch = has("feed"),
-                              .read_us = has("feed") && cursor_ ? cursor_->time_us : std::nullopt,
+                              .read_us = cursor_ ? cursor_->time_us : std::nullopt,
                               .earlier_read_us = has("restarted") ? cursor_->time_us : std::nullopt,
                               .trust = has("trust-archive")    ? Trust::archive
                                        : has("trust-database") ? Trust::database
-                                                               : Trust::neither,
-                              .allows_gaps = has("allow-gap")};
+                                                               : Trust::neither};
     const GapDecision decision = decide(facts, occasion).value();
     if (decision.refusal) {
       return "refuse " + decision.refusal->reason;
@@ -154,50 +151,39 @@ TEST(GapDecision, OfALoad) {
   const std::pair<const char*, const char*> cases[] = {
       // A new database takes all, and has missed each gap.
       {"", "to=9"},
-      {"loss", "to=9 missed"},
-      {"source", "to=9 missed"},
-      {"feed loss", "to=9 unread fetch=40..70 warn"},
+      {"loss", "to=9 unread fetch=40..70 warn"},
+      {"source", "to=9 unread fetch=40..70 warn"},
       // A new column or table ends at the cursor, and leaves a later loss to the feed.
-      {"at=8 column", "to=8"},
-      {"at=3 column loss", "to=3"},
-      {"at=8 table expired", "to=8 warn"},
-      {"feed at=8 table expired", "to=8"},
-      {"feed at=8 table expired history", "to=8 fetch=..10 warn"},
+      {"at=8 column", "to=8 incomplete=10"},
+      {"at=3 column loss", "to=3 incomplete=10"},
+      {"at=8 table expired", "to=8"},
+      {"at=8 table expired history", "to=8 fetch=..10 warn"},
       // The database may have read what the archive has lost.
-      {"at=8 column loss", "refuse gap"},
-      {"at=8 column loss trust-database", "to=8 guard=4 kept"},
-      {"at=8 column loss trust-archive", "to=8 kept"},
-      {"at=8 column loss was-kept", "to=8 guard=4 kept"},
-      {"at=8 column loss was-missed", "to=8 missed"},
-      {"at=8 column source", "to=8 guard=4 kept"},
-      {"at=8 column was-kept", "to=8 guard=4"},  // the archive no longer lists it
-      {"feed at=8 column", "to=8 incomplete=10"},
-      {"feed at=8 column loss", "to=8 guard=4 incomplete=70"},
-      {"feed at=3 column loss", "to=3 incomplete=10"},
+      {"at=8 column loss", "to=8 guard=4 incomplete=70"},
+      {"at=8 column loss trust-database", "to=8 guard=4 incomplete=70"},
+      {"at=8 column loss trust-archive", "to=8 incomplete=70"},
+      {"at=8 column loss was-kept", "to=8 guard=4 incomplete=70 kept"},
+      {"at=8 column loss was-unread", "to=8 incomplete=70 unread"},
+      {"at=8 column source", "to=8 guard=4 incomplete=70"},
+      {"at=8 column source was-missed", "to=8 guard=4 incomplete=70 missed"},
       // A reconcile removes an absent row only if the archive must have it.
       {"at=8 reconcile", "to=9 removes"},
       {"at=8 reconcile trust-database", "to=9"},
-      {"at=3 reconcile loss", "to=9 missed"},
-      {"at=8 reconcile loss", "refuse gap"},
-      {"at=8 reconcile loss trust-archive", "to=9 removes missed"},
-      {"feed at=8 reconcile loss", "to=9 guard=4 kept"},
-      {"feed at=3 reconcile loss", "to=9 unread fetch=40..70 warn"},
+      {"at=3 reconcile loss", "to=9 unread fetch=40..70 warn"},
+      {"at=8 reconcile loss", "to=9 guard=4 kept"},
+      {"at=8 reconcile loss trust-archive", "to=9 removes unread"},
       // Only a gap of which the database has certainly read nothing leaves a load free.
-      {"feed at=8 reconcile source was-unread", "to=9 removes unread"},
-      {"feed at=8 reconcile source was-missed", "to=9 guard=4 missed"},
-      {"feed at=8 reconcile loss was-missed", "to=9 guard=4 missed"},
-      {"feed at=8 column source was-missed", "to=8 guard=4 incomplete=70 missed"},
-      {"feed at=8 reconcile source was-missed refetched", "to=9 removes missed"},
-      {"feed at=8 reconcile source was-unread ahead", "to=9 guard=8 kept ahead=120"},
-      {"feed at=5 reconcile source", "to=9 guard=4 kept fetch=50..70 warn"},
-      // After a restore.
+      {"at=8 reconcile source was-unread", "to=9 removes unread"},
+      {"at=8 reconcile source was-missed", "to=9 guard=4 missed"},
+      {"at=8 reconcile loss was-missed", "to=9 guard=4 missed"},
+      {"at=8 reconcile source was-missed refetched", "to=9 removes missed"},
+      {"at=5 reconcile source", "to=9 guard=4 kept fetch=50..70 warn"},
+      // After a restore, the cursor must be placed first.
       {"at=8 column restored", "refuse log-went-back"},
-      {"at=12 reconcile restored", "to=9 removes warn warn"},
-      {"at=12 reconcile restored trust-database", "refuse log-went-back"},
-      {"at=8 reconcile restored trust-database", "to=9 ahead=80 warn"},
-      {"at=8 reconcile restored loss was-missed", "to=9 guard=4 kept ahead=80 warn"},
+      {"at=12 reconcile restored", "refuse log-went-back"},
       {"at=8 reconcile ahead", "to=9 guard=8 ahead=120"},
-      {"at=8 reconcile ahead trust-archive", "to=9 removes"},
+      {"at=8 reconcile source was-unread ahead", "to=9 guard=8 kept ahead=120"},
+      {"at=8 reconcile ahead trust-archive", "to=9 removes ahead=120"},
   };
   for (const auto& [facts, expected] : cases) {
     EXPECT_EQ(GapCase(facts).load(), expected) << facts;
@@ -207,18 +193,12 @@ TEST(GapDecision, OfALoad) {
 TEST(GapDecision, OfABreakAtTheCursor) {
   using enum model::Continuity::Kind;
   const std::tuple<Continues, const char*, const char*> cases[] = {
-      {missing, "at=4", "refuse gap"},
-      {missing, "at=4 allow-gap", "missed warn"},
-      {missing, "at=4 allow-gap ahead", "kept ahead=120 warn"},
-      {missing, "at=4 allow-gap was-kept", "kept warn"},
-      {missing, "feed at=4", "unread fetch=40.. warn"},
-      {hole, "at=4", "refuse segment-gap"},
-      {hole, "at=4 allow-gap unlisted", "missed warn"},
-      {hole, "feed at=4", "unread fetch=40.. warn"},
-      {hole, "feed at=4 unlisted", "refuse segment-gap"},
-      {went_back, "at=4 allow-gap", "refuse log-went-back"},
-      {another_store, "at=4 allow-gap", "refuse different-source"},
-      {another_store, "feed at=4", "refuse log-went-back"},
+      {missing, "at=4", "unread fetch=40.. warn"},
+      {missing, "at=4 refetched", "missed fetch=40.. warn"},
+      {hole, "at=4", "unread fetch=40.. warn"},
+      {hole, "at=4 unlisted", "refuse segment-gap"},
+      {went_back, "at=4", "refuse log-went-back"},
+      {another_store, "at=4", "refuse log-went-back"},
   };
   for (const auto& [kind, facts, expected] : cases) {
     EXPECT_EQ(GapCase(facts).cursor_break(kind), expected) << facts;
@@ -227,17 +207,14 @@ TEST(GapDecision, OfABreakAtTheCursor) {
 
 TEST(GapDecision, OfANewlyListedGap) {
   const std::pair<const char*, const char*> cases[] = {
-      {"at=4 source", "missed warn"},
-      {"at=8 source", "kept warn"},
-      {"at=4 source ahead", "kept ahead=120 warn"},
-      {"feed at=4 source", "unread fetch=40..70 warn"},
-      {"feed at=4 source restarted", "unread fetch=40..70 warn"},
-      {"feed at=4 source refetched", "missed fetch=40..70 warn"},
-      {"feed at=8 source", "unread fetch=40..70 warn"},
-      {"feed at=8 source restarted", "missed fetch=40..70 warn"},
-      {"feed at=8 source ahead", "kept ahead=120"},
-      {"feed at=5 loss", "missed fetch=50..70 warn"},
-      {"feed at=8 loss", "kept"},
+      {"at=4 source", "unread fetch=40..70 warn"},
+      {"at=4 source restarted", "unread fetch=40..70 warn"},
+      {"at=4 source refetched", "missed fetch=40..70 warn"},
+      {"at=8 source", "unread fetch=40..70 warn"},
+      {"at=8 source restarted", "missed fetch=40..70 warn"},
+      {"at=8 source ahead", "kept ahead=120"},
+      {"at=5 loss", "missed fetch=50..70 warn"},
+      {"at=8 loss", "kept"},
   };
   for (const auto& [facts, expected] : cases) {
     EXPECT_EQ(GapCase(facts).listed_gap(), expected) << facts;

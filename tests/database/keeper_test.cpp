@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// An exporter with a keeper: what it misses, where it continues, and which fetched rows it takes.
+// An exporter and its keeper: what it misses, where it continues, and which fetched rows it takes.
 #include <gmock/gmock.h>
 
 #include <filesystem>
 #include <fstream>
 #include <optional>
+#include <random>
 #include <string>
 #include <vector>
 
@@ -75,9 +76,32 @@ class KeptDatabase : public testing::Test,
     std::ofstream(archive_ + "/varve-gaps.jsonl", std::ios::app) << line << '\n';
   }
 
-  Result<Verdict> run() {
+  Result<void> run() {
     database::DatabaseCounters counters;
     return database::keep_database(jss::format(), files_, options_, *this, counters);
+  }
+  std::int64_t bytes_read_by_run() {
+    const auto so_far = [] {
+      std::string name;
+      std::int64_t bytes = 0;
+      std::ifstream("/proc/self/io") >> name >> bytes;
+      return bytes;
+    };
+    const std::int64_t before = so_far();
+    EXPECT_TRUE(run());
+    return so_far() - before;
+  }
+  // Long ones, which compress badly. Each ends in a letter and a digit.
+  static std::vector<std::string> random_keys(std::size_t count) {
+    std::mt19937_64 random(count);
+    std::vector<std::string> made(count);
+    for (std::string& key : made) {
+      while (key.size() < 180) {
+        key += std::to_string(random());
+      }
+      key += "x1";
+    }
+    return made;
   }
   std::vector<std::string> sql(const std::string& text) {
     return database::open_sqlite(files_, options_.sqlite_path, "", database::Access::reader)
@@ -112,7 +136,6 @@ class KeptDatabase : public testing::Test,
   std::optional<database::FetchedTimes> fetched() override { return fetched_; }
   void warn(const std::string& text) override { warnings_.push_back(text); }
   void say(const std::string&) override {}
-  void would_remove(const std::string&, const std::string&) override {}
   void add(Finding) override {}
 
   ScratchDirectory scratch_;
@@ -155,6 +178,50 @@ TEST_F(KeptDatabase, ARecordWaitsForItsParentUntilItIsDeleted) {
   sql("create trigger note after insert on posts begin insert into seen values (new.uri); end");
   EXPECT_EQ(keys(), "p");
   EXPECT_THAT(sql("select count(*) from seen"), ElementsAre("1"));
+}
+
+TEST_F(KeptDatabase, ARestartReadsNoEarlierSegment) {
+  std::vector<std::int64_t> costs;
+  std::uint64_t seq = 0;
+  for (const std::size_t count : {2U, 2000U}) {
+    const std::vector<std::string> noise = random_keys(count);
+    std::vector<Row> rows;
+    rows.reserve(count);
+    for (const std::string& key : noise) {
+      rows.push_back({++seq, 10, key, jss::Kind::remove});
+    }
+    append(rows);
+    append({{++seq, 10, "a"}});
+    ASSERT_TRUE(run());
+    append({{++seq, 10, "b"}});
+    costs.push_back(bytes_read_by_run());
+  }
+  EXPECT_LT(costs[1] - costs[0], 20'000);  // the segment has 150 KB
+}
+
+TEST_F(KeptDatabase, ARetryCostsTheSameHoweverManyRecordsWait) {
+  append({{1, 10, "p"}});
+  ASSERT_TRUE(run());
+  // The parent of each post has the same key without its digits.
+  sql("alter table posts add column parent as (rtrim(uri, '0123456789')) references posts (uri)");
+  std::vector<std::int64_t> costs;
+  std::uint64_t seq = 1;
+  for (const auto& [parent, count] : {std::pair{"a", 100U}, {"b", 1900U}}) {
+    std::vector<std::string> orphans = random_keys(count);
+    orphans.push_back(parent + std::string("1"));
+    std::vector<Row> rows;
+    rows.reserve(orphans.size());
+    for (const std::string& key : orphans) {
+      rows.push_back({++seq, 10, key});
+    }
+    append(rows);
+    append({{++seq, 10, "p"}});
+    ASSERT_TRUE(run());
+    append({{++seq, 10, parent}});
+    costs.push_back(bytes_read_by_run());
+  }
+  EXPECT_EQ(keys(), "aa1bb1p");
+  EXPECT_LT(costs[1] - costs[0], 150'000);  // the lists have over 1.5 MB
 }
 
 TEST_F(KeptDatabase, TakesOnlyWhatALostArchiveHasMissedAndThenClosesTheGap) {
@@ -296,9 +363,7 @@ TEST_F(KeptDatabase, StopsAtAMissingSegmentUntilItIsListed) {
   EXPECT_EQ(sql("select 1 from varve_gaps").size(), 1U);
 }
 
-TEST_F(KeptDatabase, ListsAMissingSegmentThatItMayPassWithoutAKeeper) {
-  options_.keeper = nullptr;
-  options_.source.allow_gap = true;
+TEST_F(KeptDatabase, ListsAMissingSegmentThatItPasses) {
   append({{1, 10, "a"}});
   EXPECT_EQ(keys(), "a");
   append({{2, 20, "b"}});

@@ -81,15 +81,13 @@ def page(varve: str) -> Iterator[str]:
         found = {title: metrics(address) for title, address in {
             "feed": start(f"feed {server} --table posts -o f.db --metrics {ANY_PORT}", "connected"),
             "record": start(f"record {server} feed --metrics {ANY_PORT}", "connected"),
-            "export": start(f"export archive --follow --table posts -o a.db --metrics {ANY_PORT}",
-                            "following"),
             "serve": server,
             "job serve": start(f"job serve jobs --socket sock --metrics {ANY_PORT}", "serving"),
         }.items()}
     common = [one for one in found["serve"] if all(one in other for other in found.values())]
     yield from ("## Every service", table(common))
-    parts = [*common, *found["record"], *found["export"]]
-    yield from ("## feed", "It also has the metrics of `record` and `export`.",
+    parts = [*common, *found["record"]]
+    yield from ("## feed", "It also has the metrics of `record`.",
                 table([one for one in found.pop("feed") if one not in parts]))
     for title, own in found.items():
         yield from (f"## {title}", table([one for one in own if one not in common]))

@@ -16,6 +16,13 @@ def status(account, name=None):
     return marker(account, "account", active=not name, **({"status": name} if name else {}))
 
 
+def recent_resync(account):
+    """A server sends a sync only if it is well-formed."""
+    rev = "3mptb2222222a"
+    body = marker(account, "sync", seq=1, rev=rev, time="2026-07-04T00:00:00Z")
+    return body | {"rev": rev, "witnessed_at": time.time_ns() // 1000}
+
+
 def wait_for(condition):
     deadline = time.monotonic() + 180
     while not condition():
@@ -32,6 +39,7 @@ class ChangingArchive(unittest.TestCase):
     def setUp(self):
         self.home = scratch()
         self.feed = self.home / "feed"
+        self.written = None  # another archive that gets the events for now
         self.records, self.hidden, self.seq = {}, set(), 0
         run("init", "--format", "jss", self.feed)
 
@@ -48,9 +56,9 @@ class ChangingArchive(unittest.TestCase):
             if event["kind"] == "account":
                 hides = state in ("takendown", "deactivated")
                 (self.hidden.add if hides else self.hidden.discard)(event["did"])
-        run("append", self.feed, "--block-rows", 16, text="".join(lines))
+        run("append", self.written or self.feed, "--block-rows", 16, text="".join(lines))
         if seal:
-            run("seal", self.feed)
+            run("seal", self.written or self.feed)
 
     def expire(self):
         min(self.feed.glob("*.jss")).unlink()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""`export --follow` into SQLite and PostgreSQL. VARVE_CHANGE_SEEDS sets the number of seeds."""
+"""`varve feed` into SQLite and PostgreSQL. VARVE_CHANGE_SEEDS sets the number of seeds."""
 
 import contextlib
 import json
@@ -11,27 +11,16 @@ import shutil
 import socket
 import subprocess
 import sys
-import time
 import unittest
-import urllib.error
 import urllib.parse
-import urllib.request
 
 import databases
-from changing import SEEDS, ChangingArchive, bytes_read, status, wait_for
-from query_support import LIKE, VARVE, commit, did, marker, run, sql, uri
+from changing import SEEDS, ChangingArchive, recent_resync, status, wait_for
+from feeding import Feeding, fetch
+from query_support import LIKE, commit, did, marker, run, uri
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 LIKES = ["--table", "likes"]
-
-
-def fetch(url):
-    try:
-        answer = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url)
-    except urllib.error.HTTPError as refusal:
-        answer = refusal
-    with answer:
-        return answer.status, answer.read().decode()
 
 
 def add_lexicon(directory, nsid, field):
@@ -41,61 +30,7 @@ def add_lexicon(directory, nsid, field):
     (directory / f"{nsid}.json").write_text(json.dumps(lexicon))
 
 
-class Exporting:
-    def words(self, *more):
-        return [
-            "export",
-            self.feed,
-            "--follow",
-            "--table",
-            "posts",
-            *self.db.target,
-            *more,
-        ]
-
-    def export(self, *more, code=0):
-        return run(*self.words("--idle-exit", 0, *more), code=code).stderr
-
-    @contextlib.contextmanager
-    def service(self, *more, **environment):
-        self.log = self.home / "log"
-        with self.log.open("w") as log:
-            child = subprocess.Popen(
-                [VARVE, *self.words(*more)], stderr=log, env=os.environ | environment
-            )
-        try:
-            yield child
-        finally:
-            child.kill()
-            child.wait()
-
-    def said(self, text):
-        wait_for(lambda: text in self.log.read_text())
-
-    def posts(self, table="posts"):
-        return sorted(self.db.rows(f"select uri, text from {table}"))
-
-    def expect_model(self):
-        self.assertEqual(self.posts(), self.model())
-        self.assertEqual(self.posts("active_posts"), self.model(active_only=True))
-
-    def expect_archive(self):
-        for table in ("posts", "likes"):
-            for prefix, options in (("", []), ("active_", ["--active-only"])):
-                self.assertCountEqual(
-                    self.db.rows(f"select uri, did, cid from {prefix}{table}"),
-                    sql(
-                        self.feed,
-                        "sqlite",
-                        *options,
-                        f"select uri, did, cid from {table}",
-                    ),
-                )
-        query = "select did, handle, active, status, seq from accounts"
-        self.assertCountEqual(self.db.rows(query), sql(self.feed, "sqlite", query))
-
-
-class AnyDatabase(Exporting):
+class AnyDatabase(Feeding):
     def test_tables_survive_kills_outages_compactions_and_retention(self):
         for seed in SEEDS:
             self.setUp()
@@ -104,17 +39,17 @@ class AnyDatabase(Exporting):
                 self.churn(chance, seal=True)
                 with self.service(*LIKES, "--resync-wait", chance.choice(["0", "1h"])):
                     if turn % 3:
-                        self.said("following")
+                        self.await_tables()
                     with (
                         self.db.outage() if turn % 3 == 1 else contextlib.nullcontext()
                     ):
                         self.churn(chance, seal=chance.random() < 0.5)
-                    if chance.random() < 0.5:
-                        run("compact", self.feed)
                     for _ in range(chance.randrange(3)):
                         self.churn(chance)
+                if chance.random() < 0.5:
+                    run("compact", self.feed)
                 with self.subTest(seed=seed, turn=turn):
-                    self.export(*LIKES, *(["--reconcile"] if turn == 4 else []))
+                    self.catch_up(*LIKES, *(["--reconcile"] if turn == 4 else []))
                     self.expect_model()
                     if turn < 3:
                         self.expect_archive()
@@ -123,7 +58,7 @@ class AnyDatabase(Exporting):
 
     def test_a_resync_touches_only_what_changed_even_across_a_kill(self):
         self.append(*(commit(0, key, text="old") for key in range(3)))
-        self.export()
+        self.catch_up()
         self.db.run(f"""
             alter table posts add column score integer; update posts set score = 7;
             create table pins (uri text references posts (uri) on delete cascade);
@@ -143,35 +78,33 @@ class AnyDatabase(Exporting):
         )
         self.assertEqual(kept, [(1, 7), (6, 7)])
 
-    def test_idle_exit_leaves_a_recent_resync_open(self):
+    def test_catching_up_leaves_a_recent_resync_open(self):
         self.append(commit(0, 0))
-        self.export()
-        self.append(marker(0, "sync") | {"witnessed_at": time.time_ns() // 1000})
-        for wait, rows in (("1d", 1), ("1d", 1), ("0", 0)):
-            self.assertEqual(
-                self.export("--resync-wait", wait).count("may continue"), rows
-            )
-            self.assertEqual(len(self.posts()), rows)
+        self.catch_up()
+        with self.serving(recent_resync(0)):
+            for wait, rows in (("1d", 1), ("1d", 1), ("0", 0)):
+                self.assertEqual(self.catch_up("--resync-wait", wait).count("may continue"), rows)
+                self.assertEqual(len(self.posts()), rows)
 
     def test_new_tables_and_columns_are_filled_as_far_as_the_archive_can(self):
         self.append(commit(0, 0), commit(0, 3), seal=True)
         self.append(commit(0, 1), commit(1, 0), commit(0, 0, LIKE))
-        self.export()
+        self.catch_up()
         self.expire()
         self.append(marker(1, "sync"), commit(1, 0), commit(0, 3, kind="delete"))
         wider = [*LIKES, "--columns", "*,posts.record"]
-        self.export(*wider)
+        self.catch_up(*wider)
         self.expect_model()
         lacking = "select uri from active_posts where record is null"
         self.assertEqual(self.db.rows(lacking), [(uri(0, 0),)])
         self.assertEqual(self.db.rows("select seq from likes"), [(5,)])
-        self.assertIn("table likes", self.export(code=64))
-        self.assertIn("posts.record", self.export(*LIKES, code=64))
-        self.assertIn("other filters", self.export(*wider, "--did", did(0), code=64))
+        self.assertIn("table likes", self.catch_up(code=64))
+        self.assertIn("posts.record", self.catch_up(*LIKES, code=64))
+        self.assertIn("other filters", self.catch_up(*wider, "--did", did(0), code=64))
         self.db.run(
             "drop view active_likes; drop table likes; alter table posts rename text to t"
         )
-        self.export(*wider)
+        self.catch_up(*wider)
         self.assertEqual(self.db.rows("select seq from active_likes"), [(5,)])
         self.expect_model()
 
@@ -181,18 +114,18 @@ class AnyDatabase(Exporting):
             self.db.run(
                 f"create table {name} (uri text); insert into {name} values ('mine')"
             )
-            self.assertIn("--prefix", self.export(code=73))
-            self.export("--prefix", "bsky_")
+            self.assertIn("--prefix", self.catch_up(code=73))
+            self.catch_up("--prefix", "bsky_")
             self.assertEqual(self.db.rows(f"select * from {name}"), [("mine",)])
             self.db.run(f"drop table {name}")
         self.assertEqual(self.posts("bsky_active_posts"), self.model())
-        self.export()
+        self.catch_up()
         self.db.run("alter table posts add column images text")
-        self.export("--columns", "*,images", code=73)
+        self.catch_up("--columns", "*,images", code=73)
         self.db.run(
             "drop view active_posts; drop table posts; create table posts (uri text)"
         )
-        self.export(code=73)
+        self.catch_up(code=73)
 
     def test_text_and_names_stay_data(self):
         text = "a\0'); drop table posts; --\\u0000\n\\.\n\t\"{,}\u00e9\U0001f600"
@@ -223,8 +156,8 @@ class AnyDatabase(Exporting):
                 commit(0, 0, "a.b.order", **dict.fromkeys(names, f"{text}{key}")),
                 commit(0, key, text="odd") | {"rkey": f"k{key}\0'"},
             )
-            lexicon = "--lexicon", self.home / "l.json", "--table", "order"
-            said = self.export(*lexicon, "--columns", "*,record")
+            lexicon = "--app", self.home / "l.json", "--table", "order"
+            said = self.catch_up(*lexicon, "--columns", "*,record")
             self.assertEqual("U+FFFD" in said, self.zero != "\0")
             (row,) = self.db.rows(
                 f"select text, langs, record from posts where seq = {3 * key + 1}"
@@ -236,7 +169,7 @@ class AnyDatabase(Exporting):
             (row,) = self.db.rows("select * from active_order")
             self.assertEqual(row.count(f"{stored}{key}"), len(names))
         self.append(commit(0, 0, kind="delete") | {"rkey": "k0\0'"})
-        self.export(*lexicon, "--columns", "*,record")
+        self.catch_up(*lexicon, "--columns", "*,record")
         self.assertEqual(
             self.db.rows("select seq from posts order by 1"), [(1,), (4,), (6,)]
         )
@@ -244,7 +177,7 @@ class AnyDatabase(Exporting):
 
     def test_a_refused_change_is_listed_and_blocks_nothing(self):
         self.append(commit(0, 0, text="pinned"))
-        self.export()
+        self.catch_up()
         self.db.run(f"""
             create unique index once on posts (text);
             create table pins (uri text references posts (uri) deferrable initially deferred);
@@ -253,7 +186,7 @@ class AnyDatabase(Exporting):
         self.append(
             status(0, "deleted"), *(commit(1, k, text=t) for k, t in enumerate(texts))
         )
-        self.assertIn("rejected 3", self.export(code=2))
+        self.assertIn("rejected 3", self.catch_up(code=2))
         self.assertCountEqual(
             self.db.rows("select action, uri from varve_rejected"),
             [("delete", uri(0, 0)), ("put", uri(1, 1)), ("put", uri(1, 2))],
@@ -262,55 +195,56 @@ class AnyDatabase(Exporting):
         self.assertEqual([text for _, text in self.posts("active_posts")], ["a", "b"])
         self.db.run("drop table pins; drop index once")
         self.append(commit(1, 2, kind="delete"))
-        self.export("--reconcile")
+        self.catch_up("--reconcile")
         self.expect_model()
         self.assertEqual(self.db.rows("select * from varve_rejected"), [])
 
-    def test_a_gap_or_a_restore_stops_it_until_it_is_reconciled(self):
+    def test_it_passes_a_gap_and_undoes_what_a_restore_has_lost_only_on_request(self):
         self.append(commit(0, 0), commit(0, 1), status(2, "takendown"), seal=True)
-        self.export()
+        self.catch_up()
         self.append(marker(0, "identity"), seal=True)
         self.append(commit(0, 1, kind="delete"), commit(1, 0), commit(2, 0), seal=True)
         self.expire()
         self.expire()
-        self.assertIn("--reconcile", self.export(code=66))
-        self.export("--reconcile")
-        self.expect_model()
-        self.assertRegex(str(self.db.rows("select * from varve_gaps")), "4.* missing")
+        for more in [], ["--reconcile"]:
+            self.catch_up(*more)
+            self.expect_model()
+        self.assertRegex(str(self.db.rows("select * from varve_gaps")), "events after .* missing")
         self.append(status(1))
         backup = shutil.copytree(self.feed, self.home / "backup")
         before = self.posts()
         self.append(commit(1, 0, text="lost"), commit(1, 1), status(1, "takendown"))
-        self.export()
+        self.catch_up()
         self.feed = backup
-        self.assertIn("--reconcile", self.export("--allow-gap", code=66))
-        self.assertIn("deleted 1 row", self.export("--reconcile"))
+        self.catch_up("--reconcile")
+        self.expect_model()
+        self.assertIn("deleted 1 row", self.catch_up("--reconcile", "--trust-archive"))
         self.assertEqual(self.posts(), before)
         self.assertEqual(self.posts("active_posts"), before[:1])  # both takedowns stand
-        self.export()
+        self.catch_up()
 
     def test_a_reconcile_counts_the_rows_of_a_new_table_once(self):
         self.append(commit(0, 0), commit(0, 1))
-        self.assertIn("loaded 2 rows", self.export("--reconcile"))
+        self.assertIn("loaded 2 rows", self.catch_up("--reconcile"))
 
     def test_a_load_does_not_undo_changes_that_the_archive_has_lost(self):
         self.append(commit(0, 0), commit(0, 1, text="old"), seal=True)
-        self.export("--prefix", "behind_")
+        self.catch_up("--prefix", "behind_")
         self.append(commit(0, 0, kind="delete"), commit(0, 1, text="new"), seal=True)
         self.append(commit(1, 0), seal=True)
-        self.export()
+        self.catch_up()
         with (self.feed / "seg_0000000001.jss").open("r+b") as segment:
             segment.seek(290)
             segment.write(b"XXXX")
-        subprocess.run([VARVE, "salvage", self.feed, "--replace"], capture_output=True)
-        for load in (["--reconcile"], ["--columns", "*,record"], LIKES):
-            self.assertIn("--refetch", self.export("--allow-gap", *load, code=66))
-        self.export()
-        self.expect_model()
+        run("salvage", self.feed, "--replace", code=None)
+        wider = ["--columns", "*,record"]
+        for load in ["--reconcile"], wider, [*wider, *LIKES]:
+            self.catch_up(*load)
+            self.expect_model()
         for prefix in ("behind_", "new_"):  # these never had the lost changes
-            self.export("--prefix", prefix, "--allow-gap")
-            self.export("--prefix", prefix, "--reconcile")
-        self.export("--reconcile", "--trust-archive")
+            self.catch_up("--prefix", prefix)
+            self.assertNotIn("keeps its", self.catch_up("--prefix", prefix, "--reconcile"))
+        self.catch_up(*wider, *LIKES, "--reconcile", "--trust-archive")
         self.assertEqual(self.posts(), self.posts("new_posts"))
         self.assertEqual(len(self.posts()), 3)
 
@@ -319,21 +253,21 @@ class AnyDatabase(Exporting):
         texts = ["ÉLECTION", "a Cat, dog", "cat"]
         self.append(*(commit(0, k, text=t) for k, t in enumerate(texts)))
         self.append(commit(0, 3), commit(0, 0, LIKE))
-        self.export(*topic)
+        self.catch_up(*topic)
         self.assertEqual(self.posts(), self.model()[:2])
         self.append(
             commit(0, 0, text="other"), commit(0, 2, text="Élections"), commit(0, 4)
         )
-        self.export(*topic)
+        self.catch_up(*topic)
         self.assertEqual(self.posts(), self.model()[1:3])
         self.assertEqual(self.db.rows("select count(*) from likes"), [(1,)])
-        self.assertIn("other filters", self.export(*LIKES, code=64))
+        self.assertIn("other filters", self.catch_up(*LIKES, code=64))
         self.assertIn(
-            "deleted 2 row", self.export(*LIKES, "--containing", "other", "--reconcile")
+            "deleted 2 row", self.catch_up(*LIKES, "--containing", "other", "--reconcile")
         )
         self.assertEqual(self.posts(), self.model()[:1])
         self.assertIn(
-            "column text", self.export(*topic, "--columns", "created_at", code=64)
+            "column text", self.catch_up(*topic, "--columns", "created_at", code=64)
         )
 
     def test_a_table_keeps_its_record_type_whatever_its_short_name_becomes(self):
@@ -341,49 +275,50 @@ class AnyDatabase(Exporting):
         lexicons = self.home / "lexicons"
         add_lexicon(lexicons, own, "text")
         self.append(commit(0, 0, own, text="a"), commit(1, 0, other))
-        words = "--lexicon", lexicons, "--columns", "text", "--table"
-        self.export(*words, own)
+        words = "--app", lexicons, "--columns", "text", "--table"
+        self.catch_up(*words, own)
         add_lexicon(lexicons, other, "mood")
         for key, name in enumerate(("status", own), 1):
             self.append(commit(0, key, own, text="a"))
-            self.export(*words, name)
-        self.export(*words, "status", "--table", other)
+            self.catch_up(*words, name)
+        self.catch_up(*words, "status", "--table", other)
         self.assertEqual(self.posts("status"), self.model(own))
         self.assertEqual(self.db.rows("select did from app_bsky_actor_status"), [(did(1),)])
         (lexicons / f"{own}.json").unlink()
-        said = self.export(*words, "status", "--table", other, code=64)
-        self.assertRegex(said, "lexicon of its own record type")
+        self.catch_up(*words, "status", "--table", other)
+        self.assertEqual(self.posts("status"), self.model(own))
 
-    def test_it_stops_before_damage(self):
-        self.export()
-        for account in range(3):
-            self.append(commit(account, 0), seal=True)
+    def harm_second_segment(self, *, removes):
         segment = self.feed / "seg_0000000001.jss"
         intact = segment.read_bytes()
-        corrupt = intact[:290] + b"XXXX" + intact[294:]
-        for harm in (lambda: segment.write_bytes(corrupt), segment.unlink):
-            harm()
-            self.assertNotIn("--partial", self.export(code=2))
-            self.export("--prefix", "new_", code=2)
-            self.export("--reconcile", "--allow-gap", code=2)
-            self.assertEqual(self.posts(), self.model()[:1])
-        self.export("--prefix", "new_", "--allow-gap", code=2)
-        self.assertEqual(self.posts("new_posts"), self.model()[::2])
-        self.assertTrue(self.db.rows("select * from new_varve_gaps"))
-        segment.write_bytes(intact)
-        self.export()
-        self.expect_model()
+        segment.write_bytes(intact[:290] + b"XXXX" + intact[294:])
+        if removes:
+            segment.unlink()
+
+    def test_it_passes_damage_only_as_a_listed_gap(self):
+        for removes, load in (False, []), (True, ["--reconcile"]):
+            self.setUp()
+            self.append(commit(0, 0), seal=True)
+            self.catch_up()
+            for account in 1, 2:
+                self.append(commit(account, 0), seal=True)
+            self.harm_second_segment(removes=removes)
+            said = self.catch_up(*load)
+            self.assertIn("repairing the archive", said)
+            self.assertNotIn("--partial", said)
+            self.catch_up("--prefix", "new_")
+            for prefix in "", "new_":
+                self.assertEqual(self.posts(f"{prefix}posts"), self.model()[::2])
+                self.assertTrue(self.db.rows(f"select * from {prefix}varve_gaps"))
 
     def test_a_new_column_does_not_undo_changes_that_damage_hides(self):
-        for event in commit(0, 0), commit(0, 0, kind="delete"), commit(1, 0):
-            self.append(event, seal=True)
-        self.export()
-        segment = self.feed / "seg_0000000001.jss"
-        intact = segment.read_bytes()
-        corrupt = intact[:290] + b"XXXX" + intact[294:]
-        for harm in (lambda: segment.write_bytes(corrupt), segment.unlink):
-            harm()
-            self.export("--columns", "*,images", "--allow-gap", code=2)
+        for removes in False, True:
+            self.setUp()
+            for event in commit(0, 0), commit(0, 0, kind="delete"), commit(1, 0):
+                self.append(event, seal=True)
+            self.catch_up()
+            self.harm_second_segment(removes=removes)
+            self.catch_up("--columns", "*,images")
             self.assertEqual(self.posts(), self.model())
 
     def test_it_runs_as_a_service(self):
@@ -391,27 +326,24 @@ class AnyDatabase(Exporting):
         self.addCleanup(manager.close)
         manager.bind(str(self.home / "notify"))
         manager.settimeout(180)
-        away = self.feed.rename(self.home / "away")
         environment = {
             "NOTIFY_SOCKET": manager.getsockname(),
             "WATCHDOG_USEC": "400000",
         }
-        with self.service("--metrics", "127.0.0.1:0", **environment) as child:
+        with self.service(**environment) as child:
             self.assertEqual(
                 [manager.recv(99) for _ in "12"], [b"READY=1", b"WATCHDOG=1"]
             )
-            away.rename(self.feed)
-            self.said("following")
-            address = re.search(r"http://[\d.:]+", self.log.read_text())[0]
-            self.assertIn("another `varve export", self.export(code=75))
+            self.await_tables()
+            self.assertIn("another feed", self.catch_up(code=75, archive=self.home / "other"))
             with self.db.outage():
                 self.append(commit(0, 0))
                 self.said("trying again")
-                self.assertEqual(fetch(f"{address}/healthz")[0], 503)
+                self.assertEqual(self.health()[0], 503)
             wait_for(
-                lambda: "varve_export_last_seq 1\n" in fetch(f"{address}/metrics")[1]
+                lambda: "varve_export_last_seq 1\n" in self.metrics()
             )
-            self.assertEqual(fetch(f"{address}/healthz")[0], 200)
+            self.assertEqual(self.health()[0], 200)
             child.terminate()
             self.assertEqual(child.wait(), 0)
         self.expect_model()
@@ -433,18 +365,11 @@ class OnSqlite:
 
 
 class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
-    def test_a_restart_reads_no_earlier_segment(self):
-        chance, costs = random.Random(1), []
-        for count in (2, 60):
-            noise = (chance.randbytes(20_000).hex() for _ in range(count))
-            self.append(*(commit(0, 0, noise=one) for one in noise), seal=True)
-            self.append(commit(0, 1))
-            self.export()
-            self.append(commit(0, 2))
-            before = bytes_read()
-            self.export()
-            costs.append(bytes_read() - before)
-        self.assertLess(costs[1] - costs[0], 20_000)
+    def test_a_selection_by_one_apostrophe_names_the_other(self):
+        one, other = "it's", "it\u2019s"
+        self.assertIn(f'--containing "{other}"', self.catch_up("--containing", one))
+        both = self.catch_up("--containing", one, "--containing", other, "--reconcile")
+        self.assertNotIn("apostrophe", both)
 
     def test_a_dataset_keeps_its_record_type_too(self):
         own, other = "org.example.status", "app.bsky.actor.status"
@@ -474,29 +399,29 @@ class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
 
     def test_a_database_that_is_moved_into_place_does_not_get_the_old_log(self):
         self.append(commit(0, 0))
-        self.export()
+        self.catch_up()
         backup = shutil.copy(self.db.path, self.home / "backup.db")
         with self.service() as child:
-            self.said("following")
+            self.await_tables()
             self.append(commit(0, 1))
             wait_for(lambda: len(self.posts()) == 2)
             os.replace(backup, self.db.path)
             self.append(commit(0, 2))
             self.assertEqual(child.wait(180), 74)
         self.assertEqual(len(self.posts()), 1)
-        self.export()
+        self.catch_up()
         self.expect_model()
 
     def test_a_new_lock_gets_the_owner_and_mode_of_the_database(self):
         self.append(commit(0, 0))
-        self.export()
+        self.catch_up()
         database = pathlib.Path(self.db.target[-1])
         lock = database.with_name(database.name + "-varve")
         lock.unlink()
         database.chmod(0o660)
         if os.geteuid() == 0:
             os.chown(database, 4321, 4321)
-        self.export("--reconcile")
+        self.catch_up("--reconcile")
         self.assertEqual(*((one.stat().st_uid, one.stat().st_mode) for one in (lock, database)))
 
     def test_options_that_would_give_other_rows_are_refused(self):
@@ -507,10 +432,8 @@ class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
             "--table=posts_log",
             "--columns=nothing",
             "--prefix=a;b",
-            "--to=csv",
-            "--url=x",
         ):
-            self.export(option, code=64)
+            self.catch_up(option, code=64)
         self.assertFalse(self.db.path.exists())
 
     def test_the_example_pages_through_the_visible_posts(self):
@@ -522,7 +445,7 @@ class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
             commit(0, 10, text="drivers"),
             status(1, "takendown"),
         )
-        self.export()
+        self.catch_up()
         script = ROOT / "examples/feed_generator.py"
         self.assertLess(len(script.read_text().splitlines()), 80)
         units = (ROOT / "docs/guide/feed.md").read_text()
@@ -580,7 +503,7 @@ class Postgres(AnyDatabase, OnPostgres, ChangingArchive):
     def test_a_first_load_leaves_out_only_what_cannot_be_stored(self):
         long = "did:web:" + random.Random(1).randbytes(4000).hex()
         self.append(commit(0, 0), commit(0, 1) | {"did": long}, commit(0, 2))
-        self.assertIn("rejected 1", self.export(code=2))
+        self.assertIn("rejected 1", self.catch_up(code=2))
         self.assertEqual(self.posts(), [(uri(0, 0), None), (uri(0, 2), None)])
 
     def test_a_wrong_address_fails_at_once_and_hides_its_password(self):
@@ -590,7 +513,7 @@ class Postgres(AnyDatabase, OnPostgres, ChangingArchive):
             (url + "&secret", 64),
         ):
             self.db.target[-1] = wrong
-            self.assertNotIn("secret", self.export(code=code))
+            self.assertNotIn("secret", self.catch_up(code=code))
 
 
 if __name__ == "__main__":

@@ -123,7 +123,7 @@ class Postgres:
         assert INITDB
         self.server = server
         self.url = f"postgresql://varve@/{name}?host={server.home}"
-        self.target = ["--to", "postgres", "--url", self.url]
+        self.target = ["-o", self.url]
         self.shell = [str(INITDB.with_name("psql")), "-XAtq", "-vON_ERROR_STOP=1", self.url]
 
     def run(self, script: str) -> str:

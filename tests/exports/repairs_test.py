@@ -1,26 +1,25 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""`export --follow` through its archive's gaps and repairs, and as a guest in PostgreSQL."""
+"""`varve feed` through its archive's gaps and repairs, and as a guest in PostgreSQL."""
 
 import json
 import os
-import re
 import shutil
 import signal
 import subprocess
 import sys
-import time
 import unittest
 
 import database_test
 import databases
-from changing import ChangingArchive, status, wait_for
-from database_test import LIKES, fetch
+from changing import ChangingArchive, recent_resync, status, wait_for
+from database_test import LIKES
+from feeding import Feeding
 from query_support import LIKE, SMALL, START, commit, did, marker, run, uri
 
 SAFELY = ["--reconcile", "--trust-database"]
 
 
-class AnyRepair(database_test.Exporting):
+class AnyRepair(Feeding):
     def accept_gap(self, count, *, numbered=True):
         """Lists the next events as missing, as `record --allow-gap` does."""
         gap = {"since_us": START + self.seq * 10**9, "source": "http://a.example.org"}
@@ -53,7 +52,7 @@ class AnyRepair(database_test.Exporting):
         ]
         self.append(*lost, status(2, "deleted"))
         self.append(marker(1, "identity", handle="a.test"))
-        self.export()
+        self.catch_up()
         self.restore()
         self.accept_gap(5, numbered=numbered)
         self.append(
@@ -64,33 +63,31 @@ class AnyRepair(database_test.Exporting):
 
     def test_a_recorders_gap_is_passed_but_reported_at_once(self):
         self.append(commit(0, 0))
-        with self.service("--metrics", "127.0.0.1:0"):
-            self.said("following")
-            address = re.search(r"http://[\d.:]+", self.log.read_text())[0]
-            for count, numbered in (1, True), (2, False):
-                self.accept_gap(3, numbered=numbered)
-                total = f"varve_export_gaps_total {count}\n"
-                wait_for(lambda total=total: total in fetch(f"{address}/metrics")[1])
-                self.append(commit(0, count))
+        self.catch_up()
+        for key, numbered in (1, True), (2, False):
+            self.accept_gap(3, numbered=numbered)
+            self.append(commit(0, key))
+            with self.service():
+                wait_for(lambda: "varve_export_gaps_total 1\n" in self.metrics())
                 wait_for(lambda: self.posts() == self.model())
-        self.assertEqual(self.log.read_text().count("--refetch gaps"), 2)
-        self.assertNotIn("missing", self.export())
+            self.assertEqual(self.log.read_text().count("may have missed a deletion"), 1)
+        self.assertNotIn("may have missed a deletion", self.catch_up())
         self.assertEqual(len(self.db.rows("select * from varve_gaps")), 2)
         # The database knows no more than the archive, so a reconcile is not held back.
         self.db.run("delete from posts")
-        self.export("--reconcile")
+        self.catch_up("--reconcile")
         self.expect_model()
 
     def test_each_damage_to_the_list_of_gaps_is_listed_once(self):
         self.append(commit(0, 0))
-        self.export()
+        self.catch_up()
         for count, more in enumerate(([], [], ["--reconcile"]), 1):
             self.accept_gap(3)
             (self.feed / "varve-gaps.jsonl").write_bytes(b"\xff" * count)
             self.append(commit(0, count))
-            self.assertIn("is not understood", self.export(*more))
-            self.assertNotIn("is not understood", self.export())
-            self.assertEqual(len(self.db.rows("select * from varve_gaps")), count)
+            self.assertRegex(self.catch_up(*more), "is not understood.*may have missed")
+            self.assertNotIn("may have missed", self.catch_up())
+            self.assertEqual(len(self.db.rows("select * from varve_gap_bounds")), count)
 
     def test_other_readers_keep_a_recorders_gap(self):
         self.append(commit(0, 0))
@@ -108,7 +105,7 @@ class AnyRepair(database_test.Exporting):
     def test_a_repeated_takedown_replaces_only_an_older_status(self):
         hidden = "select did from accounts where hidden"
         self.append(status(0), commit(0, 0))
-        self.export()
+        self.catch_up()
         self.db.run("drop table varve_status_times")  # as release 0.5 left it
         self.append(status(1), seal=True)
         self.accept_gap(1)  # it has the takedowns
@@ -116,17 +113,17 @@ class AnyRepair(database_test.Exporting):
         self.append(*(marker(n, "identity", handle="a.test") for n in range(3)), seal=True)
         self.back_up()
         self.append(status(2))
-        self.export()
+        self.catch_up()
         repeats = [status(n, "takendown") | first for n in range(3)]
         self.append(*repeats)
-        self.export()
+        self.catch_up()
         self.assertCountEqual(self.db.rows(hidden), [(did(0),), (did(1),)])
         self.restore()
         self.accept_gap(1)
         self.append(marker(2, "identity", handle="b.test"), *repeats)
-        self.export(*SAFELY)
+        self.catch_up(*SAFELY)
         self.assertEqual(self.db.rows("select handle from accounts where active"), [("b.test",)])
-        self.export("--reconcile", "--trust-archive")
+        self.catch_up("--reconcile", "--trust-archive")
         self.assertEqual(len(self.db.rows(hidden)), 3)
 
     def test_no_load_undoes_what_only_the_database_has(self):
@@ -136,62 +133,61 @@ class AnyRepair(database_test.Exporting):
             wider = ["--columns", "*,posts.record"]
             for load in ["--reconcile"], ["--reconcile"], wider, [*wider, *LIKES]:
                 with self.subTest(numbered=numbered, load=load):
-                    self.export(*load)
+                    self.catch_up(*load)
                     self.expect_model()
             self.assertEqual(
                 self.db.rows("select * from likes"), []
             )  # their account is deleted
             filled = self.db.rows("select uri from posts where record is not null")
             self.assertEqual(filled, [(uri(0, 3),)])
-            self.export(*wider, *LIKES, "--reconcile", "--trust-archive")
+            self.catch_up(*wider, *LIKES, "--reconcile", "--trust-archive")
             self.assertIn((uri(0, 0), "old"), self.posts())
 
-    def test_a_reconcile_says_what_it_removes_and_can_wait_for_the_recorder(self):
+    def test_a_reconcile_says_what_it_removes(self):
         self.append(commit(0, 0), commit(0, 1, text="old"))
         self.back_up()
         self.append(commit(0, 2), commit(0, 1, text="new"), commit(0, 0, kind="delete"))
-        self.export()
+        self.catch_up()
         self.restore()
-        self.assertIn("catch up", self.export(*SAFELY, code=66))
-        dry = run(
-            *self.words("--reconcile", "--dry-run", "--columns", "*,record", *LIKES)
-        )
-        self.assertEqual(json.loads(dry.stdout), {"table": "posts", "uri": uri(0, 2)})
-        self.assertIn(
-            "would remove 1 row(s) from posts, add 1 and change 1", dry.stderr
-        )
-        self.expect_model()
-        self.export(code=66)
-        said = self.export("--reconcile")
-        self.assertRegex(
-            said, "(?s)undoes the later changes.*will remove 1 row.*deleted 1 row"
-        )
-        self.export("--dry-run", code=64)
-        self.export(*SAFELY, "--trust-archive", code=64)
+        for load in SAFELY, ["--reconcile"]:
+            self.assertIn("will remove 0 row(s) from posts, add 0", self.catch_up(*load))
+            self.expect_model()
+        self.assertRegex(self.catch_up("--reconcile", "--trust-archive"),
+                         r"(?s)will remove 1 row\(s\) from posts, add 1 and change 1.*deleted 1 row")
+        self.catch_up(*SAFELY, "--trust-archive", code=64)
 
     def test_a_salvages_gap_is_judged_by_its_bounds(self):
         for key in range(3):
             self.append(commit(0, key), commit(0, key - 1, kind="delete"), seal=True)
-            self.export(*(["--prefix", "behind_"] if key == 0 else []))
+            self.catch_up(*(["--prefix", "behind_"] if key == 0 else []))
         (self.feed / "seg_0000000001.jss").unlink()
         run("salvage", self.feed, "--replace", code=None)
-        self.export("--reconcile", code=66)
         for load in SAFELY, ["--reconcile"]:
-            self.assertIn("ignores 1 of the archive's", self.export(*load))
+            self.assertIn("ignores 1 of the archive's", self.catch_up(*load))
             self.expect_model()
-        self.export("--prefix", "behind_", "--allow-gap")
-        self.db.run("drop table behind_varve_gap_bounds")  # as release 0.4 left it
-        self.assertNotIn("keeps its", self.export("--prefix", "behind_", "--reconcile"))
+        self.catch_up("--prefix", "behind_")
+        self.assertNotIn("keeps its", self.catch_up("--prefix", "behind_", "--reconcile"))
         self.db.run("delete from behind_varve_gaps")
-        self.assertNotIn("keeps its", self.export("--prefix", "behind_", "--reconcile"))
+        self.assertNotIn("keeps its", self.catch_up("--prefix", "behind_", "--reconcile"))
+
+    def test_a_gap_that_release_0_4_has_listed_is_fetched(self):
+        for key in range(3):
+            self.append(commit(0, key), seal=True)
+        (self.feed / "seg_0000000001.jss").unlink()
+        run("salvage", self.feed, "--replace", code=None)
+        self.catch_up()
+        self.db.run("drop table varve_gap_bounds; drop table varve_missed; drop table varve_reached")
+        self.catch_up()
+        self.assertEqual(self.db.rows("select * from varve_gap_bounds"), [("2 2 - -", "missed")])
+        self.assertEqual(self.db.rows("select count(*) from varve_missed"), [(1,)])
 
     def test_a_reconcile_advises_no_trust_if_it_ignores_nothing(self):
         for key in range(3):
             self.append(commit(0, key), seal=True)
-        self.export()
+        self.catch_up()
         (self.feed / "seg_0000000001.jss").unlink()
         run("salvage", self.feed, "--replace", code=None)
-        said = self.export(*SAFELY)
+        said = self.catch_up(*SAFELY)
         self.assertIn("posts keeps its earlier rows", said)
         self.assertNotIn("--trust-archive", said)
         self.expect_model()
@@ -199,46 +195,44 @@ class AnyRepair(database_test.Exporting):
     def test_a_new_column_respects_a_gap_that_the_archive_no_longer_lists(self):
         for key in range(3):
             self.append(commit(0, key), commit(0, key - 1, kind="delete"), seal=True)
-        self.export()
+        self.catch_up()
         (self.feed / "seg_0000000001.jss").write_bytes(b"")
         run("salvage", self.feed, "--replace", code=None)
-        self.export()
+        self.catch_up()
         (self.feed / "varve-gaps.jsonl").unlink()
-        self.export("--columns", "*,posts.record")
+        self.catch_up("--columns", "*,posts.record")
         self.expect_model()
 
     def test_an_earlier_deletion_or_resync_removes_no_later_row(self):
         self.append(commit(0, 0, kind="delete"), marker(1, "sync"))
         self.append(*(commit(who, 0, text="old") for who in range(3)), seal=True)
-        self.export()
+        self.catch_up()
         self.append(commit(0, 0, kind="update"), commit(1, 0, kind="update"), seal=True)
         self.append(commit(2, 0, kind="delete"), seal=True)
         run("compact", self.feed)
         sorted(self.feed.glob("*.jss"))[1].unlink()
         run("salvage", self.feed, "--replace", code=2)
-        dry = run(*self.words("--reconcile", "--dry-run"))
-        self.assertEqual(json.loads(dry.stdout), {"table": "posts", "uri": uri(2, 0)})
-        self.export("--reconcile")
+        self.assertIn("will remove 1 row", self.catch_up("--reconcile"))
         self.assertCountEqual(self.posts(), [(uri(0, 0), "old"), (uri(1, 0), "old")])
 
     def test_a_reconcile_that_moves_the_cursor_back_remembers_what_it_kept(self):
         self.append(commit(0, 0, text="old"))
         self.back_up()
         self.append(commit(0, 0, text="new"), commit(0, 1))
-        self.export()
+        self.catch_up()
         self.restore()
         gaps = self.feed / "varve-gaps.jsonl"
         gaps.write_text('{"first": 2}\n')  # as a salvage lists a lost end
-        self.export("--reconcile")
+        self.catch_up("--reconcile")
         gaps.unlink()
-        self.export("--reconcile")
+        self.catch_up("--reconcile")
         self.expect_model()
         self.accept_gap(2)
         self.append(commit(0, 2))
         for load in [], ["--reconcile"]:
-            self.export(*load)
+            self.catch_up(*load)
             self.expect_model()
-        self.export("--reconcile", "--trust-archive")
+        self.catch_up("--reconcile", "--trust-archive")
         self.assertIn((uri(0, 0), "old"), self.posts())
 
     def test_a_damaged_header_does_not_move_the_cursor(self):
@@ -246,40 +240,39 @@ class AnyRepair(database_test.Exporting):
         segment = self.feed / "seg_0000000000.jss"
         intact = segment.read_bytes()
         segment.write_bytes(intact[:38] + b"\x08" + intact[39:])  # its last seq
-        self.export("--allow-gap", code=2)
-        segment.write_bytes(intact)
+        self.catch_up()
         self.append(commit(0, 1))
-        self.export()
+        self.catch_up()
         self.expect_model()
 
     def test_a_narrower_filter_removes_its_accounts_despite_a_gap(self):
         self.lose_what_the_database_has_read(numbered=True)
         self.append(commit(3, 0))
-        self.export("--reconcile")
+        self.catch_up("--reconcile")
         kept = [row for row in self.posts() if did(0) not in row[0]]
         self.assertEqual(len(kept), 2)
-        self.export("--reconcile", "--did", did(1), "--did", did(3))
+        self.catch_up("--reconcile", "--did", did(1), "--did", did(3))
         self.assertEqual(self.posts(), kept)
 
-    def test_it_names_the_refetch_for_events_that_expired_unread(self):
+    def test_it_lists_the_events_that_expired_unread(self):
         for key in range(3):
             self.append(commit(0, key), seal=True)
             if key == 0:
-                self.export()
+                self.catch_up()
         for number in 0, 1:
             (self.feed / f"seg_000000000{number}.jss").unlink()
-        self.assertRegex(self.export(code=66), r"--refetch all --since \d{4}-")
-        self.assertRegex(self.export("--reconcile"), r"--refetch all --since \d{4}-")
+        self.assertRegex(self.catch_up(), r"the events after \d{4}-.* are missing")
+        self.assertIn("open gap", self.catch_up("--reconcile"))
 
     def test_a_reconcile_leaves_a_recent_resync_open(self):
         self.append(commit(0, 0))
-        self.export()
-        self.append(marker(0, "sync") | {"witnessed_at": time.time_ns() // 1000})
-        self.assertEqual(run(*self.words("--reconcile", "--dry-run")).stdout, "")
-        said = self.export("--reconcile")
-        self.assertRegex(said, "(?s)will remove 0 row.*rises to 1.*may continue")
-        self.assertEqual(len(self.posts()), 1)
-        self.export("--resync-wait", 0)
+        self.catch_up()
+        with self.serving(recent_resync(0)):
+            self.catch_up()
+            said = self.catch_up("--reconcile")
+            self.assertRegex(said, "(?s)will remove 0 row.*rises to 1.*may continue")
+            self.assertEqual(len(self.posts()), 1)
+            self.catch_up("--resync-wait", 0)
         self.assertEqual(self.posts(), [])
 
     def test_a_reconcile_writes_only_what_differs(self):
@@ -289,27 +282,26 @@ class AnyRepair(database_test.Exporting):
             self.append(
                 *(status(n, name) for name in ("throttled", None) for n in range(count))
             )
-            self.export()
-            costs.append(self.bytes_written_by(lambda: self.export("--reconcile")))
+            self.catch_up()
+            costs.append(self.bytes_written_by(lambda: self.catch_up("--reconcile")))
         self.assertLess(costs[1] - costs[0], 20_000)
         self.db.run(f"""update posts set text = 'wrong' where did = '{did(7)}';
                         update accounts set status = 'wrong' where did = '{did(7)}'""")
-        self.export("--reconcile")
+        self.catch_up("--reconcile")
         self.expect_model()
         self.assertEqual(
             self.db.rows("select did from accounts where status is not null"), []
         )
 
     def test_it_is_unhealthy_while_every_record_is_rejected(self):
-        self.export()
+        self.catch_up()
         self.db.run(self.trigger("before insert", self.refuse))
-        with self.service("--metrics", "127.0.0.1:0"):
-            self.said("following")
-            health = re.search(r"http://[\d.:]+", self.log.read_text())[0] + "/healthz"
+        with self.service():
+            self.await_tables()
             self.append(*(commit(0, key, text="bad") for key in range(3)))
-            wait_for(lambda: "rejects" in fetch(health)[1])
+            wait_for(lambda: "rejects" in self.health()[1])
             self.append(commit(0, 3))
-            wait_for(lambda: fetch(health)[0] == 200)
+            wait_for(lambda: self.health()[0] == 200)
 
 
 class Sqlite(AnyRepair, database_test.OnSqlite, ChangingArchive):
@@ -318,10 +310,6 @@ class Sqlite(AnyRepair, database_test.OnSqlite, ChangingArchive):
             holder.execute("pragma wal_checkpoint(truncate)")
             work()
             return self.db.path.with_name("app.db-wal").stat().st_size
-
-    def test_a_dry_run_creates_no_database(self):
-        self.export("--reconcile", "--dry-run", code=66)
-        self.assertFalse(self.db.path.exists())
 
 
 class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
@@ -333,18 +321,18 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
 
     def test_a_database_of_an_earlier_release_can_be_published(self):
         self.append(commit(0, 0), commit(0, 1))
-        self.export()
+        self.catch_up()
         self.db.run("""alter table varve_rejected replica identity default;
                        drop table varve_gap_bounds; create publication p for all tables""")
         self.append(commit(0, 0, kind="delete"), marker(1, "sync"), status(1))
         self.accept_gap(1)
         for more in [], ["--reconcile", "--columns", "*,record", *LIKES]:
-            self.export(*more)
+            self.catch_up(*more)
             self.expect_model()
 
     def test_readers_do_not_wait_for_a_column_and_a_killed_fill_is_repeated(self):
         self.append(commit(0, 0))
-        self.export()
+        self.catch_up()
         self.db.run(self.trigger("before update", "perform pg_sleep(600)"))
         sleeping = "from pg_stat_activity where wait_event = 'PgSleep'"
         with self.service("--columns", "*,record"):
@@ -353,16 +341,16 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
         self.db.run(
             f"select pg_terminate_backend(pid) {sleeping}; drop trigger own on posts"
         )
-        self.export()
-        self.export("--columns", "*,record")
+        self.catch_up()
+        self.catch_up("--columns", "*,record")
         self.assertEqual(
             self.db.rows("select seq from active_posts where record > '{}'"), [(1,)]
         )
-        self.export(code=64)
+        self.catch_up(code=64)
 
     def test_a_first_session_that_is_cut_waits_for_its_own_lock(self):
         self.append(commit(0, 0))
-        self.export()
+        self.catch_up()
         self.db.run(self.trigger("before update", "perform pg_sleep(600)"))
         sleeping = "from pg_stat_activity where wait_event = 'PgSleep'"
         with self.service("--columns", "*,record") as child:
@@ -386,8 +374,8 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
             other.shell[-1] = url
             self.append(commit(0, 0))
             with self.service():
-                wait_for(lambda: "following" in self.log.read_text())
-                self.export(code=75)
+                self.await_tables()
+                self.catch_up(code=75, archive=self.home / "other")
                 for key in range(1, 4):
                     self.assertEqual(other.run("show lock_timeout"), "0\n")
                     self.append(commit(0, key), commit(0, key - 1, kind="delete"))
@@ -397,9 +385,9 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
                     "select 1 from pg_stat_activity where application_name = 'varve' "
                     "and (backend_xmin is not null or backend_xid is not null)"))
                 self.db.run("set lock_timeout = '1s'; alter table posts add column own int")
-            for load in ["--reconcile", "--dry-run"], ["--reconcile", "--columns", "*,record"]:
+            for load in ["--reconcile"], ["--reconcile", "--columns", "*,record"]:
                 wait_for(lambda: not self.db.rows("select 1 from pg_locks where objsubid = 2"))
-                self.export(*load)
+                self.catch_up(*load)
             self.expect_model()
 
     @unittest.skipUnless(databases.PGBOUNCER, "pgbouncer is not installed")
@@ -408,7 +396,7 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
             self.db.target[-1] = f"{self.db.url}&port={port}"
             self.append(commit(0, 0), commit(0, 1))
             with self.service():
-                self.said("following")
+                self.await_tables()
                 self.append(commit(0, 0, kind="delete"), commit(0, 2))
                 counted = "select n_tup_del from pg_stat_user_tables where relname = 'posts'"
                 wait_for(lambda: self.db.rows(counted) == [(1,)])
@@ -419,15 +407,16 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
                 wait_for(lambda: self.posts() == self.model())
 
     @unittest.skipUnless(databases.PGBOUNCER, "pgbouncer is not installed")
-    def test_an_exporter_that_was_replaced_during_a_pause_commits_nothing(self):
+    def test_a_feed_that_was_replaced_during_a_pause_commits_nothing(self):
         with self.server.pooler() as port:
             self.db.target[-1] = f"{self.db.url}&port={port}"
             self.append(commit(0, 0))
             with self.service() as child:
-                self.said("following")
+                self.await_tables()
                 self.server.tell_pooler(port, "PAUSE")
                 self.db.target[-1] = self.db.url
-                self.export(*LIKES)  # the cursor stays the same
+                other = shutil.copytree(self.feed, self.home / "other")
+                self.catch_up(*LIKES, archive=other)  # the cursor stays the same
                 self.append(commit(0, 1))
                 self.server.tell_pooler(port, "RESUME")
                 self.assertEqual(child.wait(180), 64)
@@ -435,35 +424,34 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
 
     def test_settings_of_the_server_are_named(self):
         self.append(commit(0, 0))
-        self.export()
+        self.catch_up()
         self.db.run("create schema other")
         self.db.target[-1] += "&options=-csearch_path%3Dother"
-        self.assertIn("schema public", self.export())
+        self.assertIn("schema public", self.catch_up())
         self.db.target[-1] += (
             "%20-ctemp_file_limit%3D0%20-cwork_mem%3D64%20-cmaintenance_work_mem%3D1024"
         )
         self.append(
             *(commit(0, 0) | {"rkey": f"{'k' * 240}{key}"} for key in range(5000))
         )
-        self.assertIn("temp_file_limit", self.export("--prefix", "new_", code=74))
+        self.assertIn("temp_file_limit", self.catch_up("--prefix", "new_", code=74))
 
 
-class HungPostgres(database_test.Exporting, database_test.OnPostgres, ChangingArchive):
+class HungPostgres(Feeding, database_test.OnPostgres, ChangingArchive):
     @unittest.skipIf(SMALL, "it waits for 30 seconds")
     def test_it_is_unhealthy_while_the_server_hangs(self):
-        with self.service("--metrics", "127.0.0.1:0"):
-            self.said("following")
-            health = re.search(r"http://[\d.:]+", self.log.read_text())[0] + "/healthz"
+        with self.service():
+            self.await_tables()
             ((pid,),) = self.db.rows(
                 "select pid from pg_stat_activity "
                 "where application_name = 'varve' and datname = current_database()"
             )
             os.kill(pid, signal.SIGSTOP)
             try:
-                wait_for(lambda: fetch(health)[0] == 503)
+                wait_for(lambda: self.health()[0] == 503)
             finally:
                 os.kill(pid, signal.SIGCONT)
-            wait_for(lambda: fetch(health)[0] == 200)
+            wait_for(lambda: self.health()[0] == 200)
 
 
 def main() -> int:

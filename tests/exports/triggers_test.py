@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""What an application's triggers and foreign keys observe of `export --follow`."""
+"""What an application's triggers and foreign keys observe of `varve feed`."""
 
 import json
 import os
@@ -8,8 +8,9 @@ import tempfile
 import unittest
 import unittest.mock
 
-from changing import ChangingArchive, bytes_read, status, wait_for
-from database_test import LIKES, Exporting, OnPostgres, OnSqlite
+from changing import ChangingArchive, status, wait_for
+from database_test import LIKES, OnPostgres, OnSqlite
+from feeding import Feeding
 from query_support import LIKE, commit, did, marker, uri
 
 
@@ -21,13 +22,13 @@ def reply(key, parent):
     return commit(0, key, reply={"parent": {"uri": uri(0, parent)}})
 
 
-class AnyDatabase(Exporting):
-    def words(self, *more):
-        return super().words(*LIKES, *more)
+class AnyDatabase(Feeding):
+    def words(self, *more, **where):
+        return super().words(*LIKES, *more, **where)
 
     def start(self):
         self.append(status(7))
-        self.export()
+        self.catch_up()
         self.db.run(f"create table log (n {self.serial} primary key, what text)")
 
     def log_changes(self, table, value, events=("insert", "update", "delete"), when="after"):
@@ -54,14 +55,14 @@ class AnyDatabase(Exporting):
             commit(9, 0, LIKE, "delete"), marker(0, "identity", handle="f.test"),
             status(0, "deleted"), like(2, "g"), commit(0, 0, text="h"),
         )
-        self.export()
+        self.catch_up()
         self.assertEqual(
             ", ".join(self.logged()),
             "insert a, insert b, insert c.test, insert d, update e, delete a, update f.test, "
             "update f.test, delete e, insert g, insert h",
         )
         self.db.run("delete from log; delete from accounts")
-        self.export("--reconcile")
+        self.catch_up("--reconcile")
         self.assertEqual([what for what in self.logged() if what], ["insert f.test"])
 
     def test_a_retry_brings_only_the_latest_version_of_a_live_record(self):
@@ -70,11 +71,11 @@ class AnyDatabase(Exporting):
         self.add_trigger("before insert", "likes", self.refuse_like)
         self.append(commit(0, 0), *(like(key, uri(0, 1)) for key in range(3)), like(3, "bad"),
                     like(4, uri(0, 1), 4), like(5, uri(0, 1), 5), like(6, uri(0, 1), 5))
-        self.assertIn("less 7 rejected, of which 6 wait in varve_waiting", self.export(code=2))
+        self.assertIn("less 7 rejected, of which 6 wait in varve_waiting", self.catch_up(code=2))
         self.append(commit(9, 1, LIKE, "delete"), like(2, uri(0, 0), kind="update"),
                     status(4, "deleted"), marker(5, "sync"),
                     like(6, uri(0, 1), 5, kind="create_resync"), commit(0, 1))
-        self.assertNotIn("rejected", self.export())
+        self.assertNotIn("rejected", self.catch_up())
         self.assertEqual(self.db.rows("select subject_uri from likes order by uri"),
                          [(uri(0, 1),), (uri(0, 1),), (uri(0, 0),)])
         self.assertEqual((self.keys(), self.keys("varve_rejected"), self.keys("varve_waiting")),
@@ -86,7 +87,7 @@ class AnyDatabase(Exporting):
         self.append(like(0, uri(0, 1)), like(1, uri(0, 1)), like(2, uri(0, 1), 4),
                     commit(9, 0, LIKE, "delete"), like(1, uri(0, 0), kind="update"),
                     status(4, "deleted"), commit(0, 0))
-        self.assertNotIn("rejected", self.export())
+        self.assertNotIn("rejected", self.catch_up())
         self.assertEqual((self.keys(), self.keys("varve_rejected")), ([1], []))
 
     def test_the_next_start_stores_the_records_of_a_dropped_key(self):
@@ -94,9 +95,9 @@ class AnyDatabase(Exporting):
         self.add_key("likes", "subject_uri", "posts (uri)")
         self.add_key("posts", "reply_parent_uri", "posts (uri)")
         self.append(like(0, uri(0, 1)), reply(2, 1))
-        self.export(code=2)
+        self.catch_up(code=2)
         self.db.run(self.drop_key_of_likes)
-        self.export()
+        self.catch_up()
         self.assertEqual((self.keys(), self.keys("varve_waiting")), ([0], [2]))
 
     def test_a_record_waits_with_all_its_values_after_the_archive_has_lost_it(self):
@@ -106,19 +107,19 @@ class AnyDatabase(Exporting):
         chain = [reply(key, key - 1) for key in range(40, 0, -1)]
         chain[0]["record"] |= values
         self.append(*chain, seal=True)
-        self.export(code=2)
-        self.export("--columns", "*,record", code=2)
-        self.export("--columns", "*,record", "--prefix", "plain_")
+        self.catch_up(code=2)
+        self.catch_up("--columns", "*,record", code=2)
+        self.catch_up("--columns", "*,record", "--prefix", "plain_")
         self.append(commit(1, 0), seal=True)
         self.expire()
         self.append(commit(0, 0))
-        self.export("--columns", "*,record")
-        self.export("--columns", "*,record", "--prefix", "plain_")
+        self.catch_up("--columns", "*,record")
+        self.catch_up("--columns", "*,record", "--prefix", "plain_")
         columns = ", ".join(self.columns("plain_posts"))
         self.assertCountEqual(self.db.rows(f"select {columns} from posts"),
                               self.db.rows(f"select {columns} from plain_posts"))
         self.append(status(0, "deleted"))
-        self.export("--columns", "*,record")
+        self.catch_up("--columns", "*,record")
         self.assertEqual(self.keys("posts"), [0])
 
     def test_a_parent_may_be_in_a_table_of_the_application(self):
@@ -132,7 +133,7 @@ class AnyDatabase(Exporting):
                          "insert into votes values (new.uri, new.subject_uri, new.did)")
         self.log_changes("votes", "did", ["insert"])
         self.append(*(like(key, uri(0, 0), key) for key in (7, 8, 9)), commit(0, 0))
-        self.export(code=2)
+        self.catch_up(code=2)
         self.assertEqual(self.keys(), [9])
         self.db.run(f"insert into members values ('{did(8)}')")
         with self.service():
@@ -146,7 +147,7 @@ class AnyDatabase(Exporting):
         self.start()
         self.add_key("likes", "subject_uri", "posts (uri)")
         self.append(commit(0, 0), like(0, uri(0, 0), 0), status(0, "deleted"))
-        self.export()
+        self.catch_up()
         self.assertEqual(self.keys("posts"), [])
 
     def test_a_broken_trigger_is_named_and_loses_nothing(self):
@@ -162,31 +163,14 @@ class AnyDatabase(Exporting):
             wait_for(lambda: self.keys("posts") == [0, 1])
         self.db.run("drop table absent")
         self.append(commit(0, 2))
-        self.assertRegex(self.export(code=74), "the trigger faulty on log is broken: .*absent")
+        self.assertRegex(self.catch_up(code=74), "the trigger faulty on log is broken: .*absent")
         self.assertEqual(self.keys("varve_rejected"), [])
-
-    def test_a_retry_costs_the_same_however_many_records_stay_rejected(self):
-        self.start()
-        self.add_key("likes", "subject_uri", "posts (uri)")
-        costs = []
-        for turn, orphans in enumerate((range(100), range(100, 2000))):
-            self.append(*(like(key, uri(1, key)) for key in orphans),
-                        like(turn, uri(0, turn), 8), seal=True)
-            self.append(commit(2, turn))
-            self.export(code=2)
-            self.append(commit(0, turn))
-            before = self.cost()
-            self.export()
-            costs.append(self.cost() - before)
-            self.assertEqual(self.keys(), list(range(turn + 1)))
-        self.assertLess(costs[1], costs[0] + self.cost_margin, costs)
 
 
 class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
     serial, without_rowid = "integer", "without rowid"
     refuse_like = "select raise(abort, 'no') where new.subject_uri = 'bad'"
     drop_key_of_likes = "alter table likes drop column parent"
-    cost, cost_margin = staticmethod(bytes_read), 150_000  # the lists have 1.5 MB
 
     def add_trigger(self, when, table, body, name=None):
         name = name or f"t{len(self.db.rows('select name from sqlite_schema'))}"
@@ -206,16 +190,16 @@ class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
                 self.add_trigger(f"after {event}", table,
                                  "insert or ignore into changed values (new.did)")
         self.append(commit(0, 0, text="a"), status(0))
-        self.export()
+        self.catch_up()
         self.append(commit(0, 0, text="b"), status(0, "takendown"))
-        self.export()
+        self.catch_up()
         self.expect_model()
 
     def test_a_rollback_by_one_version_spares_the_next(self):
         self.start()
         self.add_trigger("before insert", "posts", self.refuse)
         self.append(commit(0, 0, text="bad"), commit(0, 0, text="good"))
-        self.export(code=2)
+        self.catch_up(code=2)
         self.expect_model()
 
 
@@ -223,7 +207,6 @@ class Postgres(AnyDatabase, OnPostgres, ChangingArchive):
     serial, without_rowid = "serial", ""
     refuse_like = "if new.subject_uri = 'bad' then raise 'no'; end if"
     drop_key_of_likes = "alter table likes drop constraint likes_subject_uri_fkey"
-    cost_margin = 100
     functions = 0
 
     def add_trigger(self, when, table, body, name=None):
@@ -247,6 +230,22 @@ class Postgres(AnyDatabase, OnPostgres, ChangingArchive):
         return self.db.rows("""select sum(seq_tup_read + coalesce(idx_tup_fetch, 0) + n_tup_ins)
                                from pg_stat_user_tables""")[0][0]
 
+    def test_a_retry_costs_the_same_however_many_records_stay_rejected(self):
+        self.start()
+        self.add_key("likes", "subject_uri", "posts (uri)")
+        costs = []
+        for turn, orphans in enumerate((range(100), range(100, 2000))):
+            self.append(*(like(key, uri(1, key)) for key in orphans),
+                        like(turn, uri(0, turn), 8), seal=True)
+            self.append(commit(2, turn))
+            self.catch_up(code=2)
+            self.append(commit(0, turn))
+            before = self.cost()
+            self.catch_up()
+            costs.append(self.cost() - before)
+            self.assertEqual(self.keys(), list(range(turn + 1)))
+        self.assertLess(costs[1], costs[0] + 100, costs)
+
     def test_a_row_that_is_still_needed_is_no_missing_parent(self):
         self.start()
         # In English, the second child's name is a word of the message, so a query must decide.
@@ -260,7 +259,7 @@ class Postgres(AnyDatabase, OnPostgres, ChangingArchive):
                              f"insert into \"{child}\" select 'y' "
                              f"where new.subject_uri = 'add {key}'")
             self.append(like(2 * key, f"remove {key}"), like(2 * key + 1, f"add {key}"))
-            self.assertIn("less 2 rejected, of which 1 waits", self.export(code=2))
+            self.assertIn("less 2 rejected, of which 1 waits", self.catch_up(code=2))
         self.assertEqual(self.keys("varve_waiting"), [1, 3])
 
 

@@ -54,12 +54,12 @@ class AppTest(RecordTest):
             lines += json.dumps(row) + "\n"
         varve("append", self.source, text=lines)
 
-    def feed(self, *options, how="--app", code=0, until=("--idle-exit", "200ms")):
+    def feed(self, *options, code=0, until=("--idle-exit", "200ms")):
         """The first run gets the source's rows by a backfill, which no idle time ends."""
         if not self.url:
             varve("seal", self.source)
             self.url = self.serve(self.source).url
-        return varve("feed", self.url, how, self.folder, *self.output, "--from", 1, *until,
+        return varve("feed", self.url, "--app", self.folder, *self.output, "--from", 1, *until,
                      *options, code=code).stderr
 
     def sql(self, text):

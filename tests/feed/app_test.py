@@ -83,8 +83,7 @@ class Tables(AppTest):
         self.put("org.example.post", {})
         chosen = ["--lexicon", self.folder, "--table", "mine=org.example.post"]
         messages = [self.feed(), varve("sql", self.source, *chosen[:2], "select 1").stderr]
-        for command in (["export", "--to", "csv"], ["follow", "--idle-exit", 0],
-                        ["export", "--follow", "--idle-exit", 0, "-o", self.directory / "b.db"]):
+        for command in (["export", "--to", "csv"], ["follow", "--idle-exit", 0]):
             messages.append(varve(*command, self.source, *chosen[:3], "post").stderr)
         for said in messages:
             self.assertEqual(said.count("org.example.post and org.other.post have the same"), 1)
@@ -92,25 +91,6 @@ class Tables(AppTest):
             self.assertNotIn("same.json", said)
         (self.folder / "same.json").unlink()
         self.assertNotIn("short name", varve("export", self.source, *chosen, "--to", "csv").stderr)
-
-    def test_it_takes_over_a_database_of_lexicon(self):
-        self.lexicon("app.bsky.actor.status", {})
-        self.lexicon(STATUS, {"mode": ref("#mode")}, mode=TEXT | {"maxLength": 4})
-        self.put(STATUS, {"mode": "good"}, {"mode": "wrong"})
-        self.feed("--columns", "*,record", how="--lexicon")
-        self.assertEqual(self.sql("select count(*) from active_org_example_status"), [2])
-        self.assertEqual(self.ask("select mode from org_example_status"), [("good",), ("wrong",)])
-        self.assertIn("--table '*' --table app.bsky.actor.status", self.feed(code=64))
-        self.sql("drop view active_status")
-        self.sql("drop table status")
-        self.assertIn("hides 1 more row(s)", self.feed())
-        self.put(STATUS, {"mode": "new"})
-        varve("seal", self.source)
-        self.feed("--table", "org_example_status", until=["--catch-up"])
-        self.assertEqual(self.sql("select mode, mode_json, record ->> 'mode' "
-                                  "from active_org_example_status order by seq"),
-                         [("good", '"good"', "good"), ("new", '"new"', "new")])
-        self.assertIn("would go stale", self.feed("--table", STATUS, how="--lexicon", code=64))
 
     def test_a_reference_to_a_scalar_is_a_plain_column(self):
         self.lexicon(STATUS, {name: ref("#" + name) for name in ("n", "on", "by", "cid")},
@@ -184,10 +164,8 @@ class StoredLexicons(AppTest):
         for words in (["export", "--to", "csv"], ["follow", "--idle-exit", 0]):
             for name in ("status", STATUS):
                 self.assertIn("hello", varve(*words, self.archive, "--table", name).stdout)
-        self.database = self.directory / "copy.db"
-        varve("export", self.archive, "--follow", "--table", "*", "--idle-exit", 0,
-              "-o", self.database)
-        self.assertEqual(self.sql("select text from status"), ["hello"])
+        varve("export", self.archive, "--table", "*", "--to", "csv", "-o", self.directory / "all")
+        self.assertIn("hello", (self.directory / "all/status.csv").read_text())
 
     def test_a_damaged_note_costs_only_the_tables_until_the_next_start(self):
         (self.archive / "varve-lexicons.json").write_text("{")

@@ -282,16 +282,6 @@ class Sqlite(AnyDatabase, Evolving):
         self.feed(*table)
         self.assertEqual(self.values("select table_name from varve_changes"), ["memo"])
 
-    def test_a_switch_of_the_views_condition_is_a_change(self):
-        self.begin()
-        self.put("invalid", "too long")
-        self.assertEqual(self.changes(), [])
-        varve(*("--lexicon" if word == "--app" else word for word in self.command()[:8]),
-              "--catch-up", "--columns", "*,invalid")
-        self.assertEqual(self.values("select count(*) from active_note"), [1])
-        self.assertEqual(self.take(), ["create invalid"])
-        self.assertEqual(self.changes(), ["delete invalid"])
-
 
 class Postgres(OnPostgres, AnyDatabase, Evolving):
     CASCADE = "alter table vote add foreign key (subject_uri) references note on delete cascade"

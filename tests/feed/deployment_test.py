@@ -19,18 +19,21 @@ ROWS = 3000  # more than the first transactions of a check take
 
 
 class AnyDatabase:
-    def put_many(self):
+    def put_many(self, collection=NOTE):
         """The row with the number n has n % 10 characters. It returns the feed's command."""
         varve("init", "--format", "jss", self.source)
         varve("append", self.source, text="".join(
             json.dumps({"kind": "create", "did": f"did:web:u{n % 3}.example.org", "rkey": f"k{n}",
-                        "collection": NOTE, "record": {"$type": NOTE, "text": "x" * (n % 10),
-                                                       "n": n}}) + "\n" for n in range(ROWS)))
+                        "collection": collection,
+                        "record": {"$type": collection, "text": "x" * (n % 10), "n": n}}) + "\n"
+            for n in range(ROWS)))
         varve("seal", self.source)
         url = self.serve(self.source).url
 
-        def feed(*options, how="--app", code=0):
-            return varve("feed", url, how, self.lexicons, "-o", self.db.target[-1], "--archive",
+        tables = ["--app", self.lexicons] if collection == NOTE else ["--table", collection]
+
+        def feed(*options, code=0):
+            return varve("feed", url, *tables, "-o", self.db.target[-1], "--archive",
                          self.archive, "--from", 1, "--idle-exit", "200ms", *options,
                          code=code).stderr
         return feed
@@ -105,17 +108,16 @@ class AnyDatabase:
         self.assertEqual(self.count("active_note"), ROWS)
 
     def test_a_half_filled_column_that_is_given_up_cannot_go_stale(self):
-        self.lexicon(NOTE, {"text": TEXT, "n": INTEGER})
-        feed = self.put_many()
-        feed("--columns", "text", how="--lexicon")
+        feed = self.put_many("app.bsky.feed.post")
+        feed("--columns", "text")
         with self.failing_once("exists (select 1 from varve_columns "
                                "where definition like ' checking %')"):
-            feed(how="--lexicon", code=74)
-        self.assertLess(0, self.count("note where n is not null"))
-        feed("--columns", "text", how="--lexicon")
-        self.assertEqual(self.count("note where n is not null"), 0)
-        feed(how="--lexicon")
-        self.assertEqual(self.count("note where n is not null"), ROWS)
+            feed("--columns", "text,record", code=74)
+        self.assertLess(0, self.count("posts where record is not null"))
+        feed("--columns", "text")
+        self.assertEqual(self.count("posts where record is not null"), 0)
+        feed("--columns", "text,record")
+        self.assertEqual(self.count("posts where record is not null"), ROWS)
 
     def test_a_view_waits_for_the_verdicts_that_were_dropped(self):
         self.lexicon(NOTE, {"text": TEXT | {"maxLength": 6}})
@@ -162,16 +164,6 @@ class Sqlite(AnyDatabase, Evolving):
     def at_each_transaction(self, statement):
         self.db.run(f"create trigger watch before update on varve_place begin {statement}; end")
 
-    def test_another_condition_keeps_the_triggers_of_the_view(self):
-        self.lexicon(NOTE, {"text": TEXT | {"maxLength": 6}})
-        feed = self.put_many()
-        feed(how="--lexicon")
-        self.db.run("""create trigger remove instead of delete on active_note
-                       begin delete from note where uri = old.uri; end""")
-        feed()
-        self.db.run("delete from active_note")
-        self.assertEqual(self.count("note"), 900)
-
     def test_a_new_index_is_announced(self):
         self.lexicon(NOTE, {"text": TEXT})
         self.assertNotIn("indexing", self.feed())
@@ -213,7 +205,7 @@ class Postgres(OnPostgres, AnyDatabase, Evolving):
     def test_a_view_keeps_all_that_the_user_has_set(self):
         self.lexicon(NOTE, {"text": TEXT | {"maxLength": 6}})
         feed = self.put_many()
-        feed(how="--lexicon")
+        feed()
         has_invoker = int(self.db.run("show server_version_num")) >= 150000
         self.db.run(f"""
             create role keeper; create role visitor; grant select on note to keeper;
@@ -231,12 +223,11 @@ class Postgres(OnPostgres, AnyDatabase, Evolving):
                       (select count(*) from pg_attrdef where adrelid = c.oid)
                       from pg_class c where relname = 'active_note'"""
         before, columns = self.values(settings), self.columns("active_note")
-        feed()  # another condition
         self.assertEqual(self.count("note where invalid is null"), 2100)
         self.lexicon(NOTE, {"n": INTEGER, "text": TEXT})
         feed()
         self.assertEqual(self.values(settings), before)
-        self.assertEqual(self.columns("active_note"), [*columns, "invalid", "n"])
+        self.assertEqual(self.columns("active_note"), [*columns, "n"])
 
     def test_a_view_keeps_the_definition_of_the_user(self):
         self.lexicon(NOTE, {"text": TEXT})

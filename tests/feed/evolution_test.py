@@ -143,8 +143,6 @@ class AnyDatabase:
         stale = "has also fed"
         self.assertNotIn(stale, self.feed("--prefix", "bsky_"))
         self.assertNotIn(stale, self.feed("--prefix", "own_", archive=self.directory / "own"))
-        varve("export", self.archive, "--follow", "--idle-exit", 0, "--table", "play",
-              "--prefix", "copy_", *self.db.target)
         self.assertNotIn(stale, self.feed("--prefix", "bsky_"))
         self.ada.delete(PLAY, "a")
         for _ in range(2):
@@ -155,15 +153,14 @@ class AnyDatabase:
         self.db.run("drop view active_play; drop table play")
         self.assertNotIn(stale, self.feed("--prefix", "bsky_"))
 
-    def test_tables_that_an_exporter_has_taken_over_are_not_left_behind(self):
+    def test_tables_that_another_feed_has_taken_over_are_not_left_behind(self):
         self.deliver()
         tables = "--table", "posts", "--prefix"
-        feed = ["feed", self.stream.url, "-o", self.db.target[-1], "--archive", self.archive,
-                "--catch-up", *tables]
+        command = ["feed", self.stream.url, *self.db.target, "--catch-up", "--archive"]
+        feed = [*command, self.archive, *tables]
         varve(*feed, "old_")
         self.assertIn("has also fed", varve(*feed, "new_").stderr)
-        varve("export", self.archive, "--follow", "--idle-exit", 0, *self.db.target,
-              *tables, "old_")
+        varve(*command, self.directory / "other", *tables, "old_")
         self.assertNotIn("has also fed", varve(*feed, "new_").stderr)
 
     def test_the_warning_about_a_short_name_has_the_names_of_this_database(self):
@@ -416,21 +413,13 @@ class Sqlite(AnyDatabase, Evolving):
         for small, large in zip(steps(0, 200), steps(200, 2000), strict=True):
             self.assertLessEqual(large, 2 * small)
 
-    def test_the_advice_of_lexicon_works(self):
-        def feed(*more, code=0):
-            self.deliver()
-            words = [word if word != "--app" else "--lexicon" for word in self.command()]
-            return varve(*words, "--history", "--catch-up", *more, code=code).stderr
-
-        self.lexicon(OLD, {"title": TEXT, "gone": TEXT})
-        feed()
-        self.lexicon(OLD, {"title": TEXT})
-        self.assertIn("would go stale; pass a lexicon that has its field, or drop", feed(code=64))
-        self.db.run("drop view active_play; alter table play drop column gone")
-        shutil.move(self.lexicons, self.directory / "earlier")
+    def test_a_command_that_omits_the_lexicons_is_told_to_pass_them(self):
         self.lexicon(PLAY, {})
-        self.assertIn("name it with --table, and pass its lexicon", feed(code=64))
-        feed("--lexicon", self.directory / "earlier", "--table", "*", "--table", "play")
+        self.feed()
+        feed = ["feed", self.stream.url, *self.db.target, "--archive", self.archive, "--catch-up"]
+        self.assertIn("name it with --table, and pass --app",
+                      varve(*feed, "--table", "posts", code=64).stderr)
+        self.feed("--table", "posts", "--table", "play")
 
     def test_the_refusal_of_a_repository_names_its_lexicons(self):
         root = self.lexicons

@@ -67,7 +67,7 @@ class Frontpage(RecordTest):
             for server in (network.add_server(), network.add_server()))
         self.churn(80)
         stream = self.listen(Stream(network))
-        words = ["feed", stream.url, "--lexicon", LEXICONS, *(f"--table={one}" for one in TABLES),
+        words = ["feed", stream.url, "--app", LEXICONS, *(f"--table={one}" for one in TABLES),
                  "-o", database.target[-1], "--archive", self.directory / f"{seed}.archive"]
         varve(*words, "--catch-up")
         database.run(("alter table {post} add column votes integer default 0;" + schema)

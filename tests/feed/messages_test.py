@@ -16,14 +16,13 @@ SOURCES = """
     src/jss/commands/scan* src/jss/commands/*view* src/model/typed_tables.* src/model/continuity.*
     src/model/gap* src/store/follow.* src/store/change_feed.* tools/varve/cli/remote_session.*
     tools/varve/verbs/network/feed.* tools/varve/verbs/network/record_*
+    tools/varve/verbs/network/database_status.*
     tools/varve/verbs/network/archive_place.* tools/varve/verbs/service/listen_address.*
     tools/varve/verbs/service/record_service.* src/remote/common/*
 """.split()
 # Strings that a feed never prints, by the reason. Each is a file's name and a part of the string.
 NEVER_PRINTED = {
     "a feed has a text of its own there, or none": [
-        ("database.hpp", "another `varve export"), ("postgres.cpp", "--url"),
-        ("postgres.cpp", "--to postgres"), ("decision.cpp", "first run the recorder"),
         ("history_job.cpp", "a later --since"), ("history_job.cpp", "needs no key"),
         ("history_keeper_accounts.cpp", "--history-from"), ("record.cpp", "--kind account"),
         ("record.cpp", "--kind delete"), ("recorder_history.cpp", "`record --refetch gaps`"),
@@ -31,10 +30,7 @@ NEVER_PRINTED = {
     ],
     "a feed passes every gap, and repairs damage": [
         ("recorder_history.cpp", "the damaged rows"), ("recorder_history.cpp", "without them"),
-        ("follow.cpp", "--allow-gap"), ("decision.cpp", "can repair them"),
-        ("decision.cpp", "put the segment back"), ("decision.cpp", "can then repair"),
-        ("session.cpp", "skip the damaged rows"),
-        ("load_decision.cpp", "the database has read them"),
+        ("follow.cpp", "--allow-gap"),
         ("scan_state.cpp", "put the segment back"),
     ],
     "it answers an option or a command that a feed does not have": [
@@ -43,11 +39,9 @@ NEVER_PRINTED = {
         ("account_table.cpp", "--reverse"), ("scan_state.cpp", "omit --unordered"),
         ("accept_gaps.cpp", "--accept"), ("remote_store.cpp", "--format {}"),
     ],
-    "a feed always compresses": [("feed_filter.cpp", "--compress")],
     "a feed records what its tables need": [
         ("change_feed.cpp", "the recorder's filter"), ("table_view.cpp", "--kind commit"),
     ],
-    "the help names what a feed replaces": [("feed.cpp", "It does the work of")],
 }
 TOKEN = re.compile(r"""//[^\n]*|'(?:\\.|[^'\\\n])'|((?:"(?:\\.|[^"\\\n])*"\s*)+)""")
 OPTION = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]*")

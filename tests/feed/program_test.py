@@ -249,20 +249,17 @@ class Feed(RecordTest):
             "type": "record",
             "record": {"type": "object", "properties": {"text": {"type": "string"}}}}}}))
         self.pass_posts(5)
-        report = json.loads(varve(*self.words("--lexicon", lexicon, "--from", 1, "--catch-up",
+        report = json.loads(varve(*self.words("--app", lexicon, "--from", 1, "--catch-up",
                                               "--json")).stdout)
         numbers = self.sql("select cast(text as integer) from status order by 1")
         self.assertEqual(numbers, list(range(report["record"]["recorded"])))
         self.assertGreaterEqual(len(numbers), 5)
         self.assertIsNone(self.note()["keep_us"])  # a week would remove the history
 
-    def test_it_takes_over_from_the_two_services(self):
+    def test_it_takes_over_the_archive_of_a_recorder(self):
         varve("record", self.url, self.copy, "--from", 1, "--limit", 60)
         varve("seal", self.copy)
         varve("index", self.copy)
-        varve("export", self.copy, "--follow", "--table", "posts", "-o", self.database,
-              "--idle-exit", 0)
-        self.sql("delete from posts where cast(text as integer) < 5")
         before = sorted(self.copy.iterdir())
         options = ["--table", "posts", "--archive", self.copy]
         self.assertIn("--keep", self.catch_up(*options, code=64))
@@ -271,7 +268,7 @@ class Feed(RecordTest):
         self.catch_up(*options, "--keep", "7d")
         varve("seal", self.copy)
         self.catch_up(*options)
-        self.check_posts(5)
+        self.check_posts(0)
         self.assertFalse((self.copy / "varve-compaction.json").exists())
         self.assertEqual(len(list(self.copy.glob("varve-index/*"))), 2)
         self.assertIn('"k20"', varve("cat", self.copy, "--collection", LIKE).stdout)
@@ -293,7 +290,7 @@ class Feed(RecordTest):
         feed = self.start(*self.words("--table", "posts"))
         self.wait_for_posts(feed, 3)
         self.catch_up("--table", "posts", "--keep", "1h", code=75)
-        self.assertIn("another feed or exporter",
+        self.assertIn("another feed keeps",
                       self.catch_up("--table", "posts", "--archive", self.copy, code=75))
         feed.stop()
         self.assertEqual(self.note()["keep_us"], 7 * 86400 * 10**6)

@@ -35,7 +35,6 @@ class FeedThreads : public testing::Test,
   void add(Finding) override {}
   void warn(const std::string&) override {}
   void say(const std::string&) override {}
-  void would_remove(const std::string&, const std::string&) override {}
 
   FeedCounters counters_;
 };

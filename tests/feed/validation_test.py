@@ -106,18 +106,18 @@ class Validation(AppTest):
 
 class OnPostgres(AppTest):
     @unittest.skipUnless(databases.INITDB, "PostgreSQL is not installed")
-    def test_postgres_keeps_what_depends_on_a_replaced_view(self):
+    def test_postgres_keeps_what_depends_on_a_view(self):
         database = self.enterContext(contextlib.closing(databases.Server())).database()
         self.output = ["-o", database.url, "--archive", self.archive]
         self.lexicon(STATUS, {"mode": ref("#mode")}, mode=TEXT | {"maxLength": 4})
         self.put(STATUS, {"mode": "good"}, {"mode": "wrong"})
-        self.feed(how="--lexicon")
-        database.run("create view page as select mode_json from active_status")
-        self.assertIn("hides 1 more row(s), and shows 0", self.feed())
+        self.feed()
+        database.run("create view page as select mode from active_status")
         self.assertEqual(database.rows("select * from page"), [("good",)])
         self.lexicon(STATUS, {"mode": ref("#mode")}, mode=TEXT | {"minLength": 5})
         self.assertIn("hides 1 more row(s), and shows 1", self.feed())
         self.assertEqual(database.rows("select mode from active_status"), [("wrong",)])
+        self.assertEqual(database.rows("select * from page"), [("wrong",)])
 
 
 if __name__ == "__main__":

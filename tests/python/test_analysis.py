@@ -141,11 +141,6 @@ class Text(unittest.TestCase):
             self.assertEqual(done.stdout.split()[-1], "1")
             done = run(*words, statement(re.search(r"replace\(.*\)", done.stderr)[0]))
             self.assertEqual((done.stdout.split()[-1], done.stderr), ("2", ""))
-        words = "export", path, "--follow", "--table", "posts", "--idle-exit", 0
-        words += "--containing", texts[0], "-o"
-        self.assertIn(f'--containing "{texts[1]}"', run(*words, scratch() / "a.db").stderr)
-        both = run(*words, scratch() / "a.db", "--containing", texts[1])
-        self.assertNotIn("apostrophe", both.stderr)
 
 
 class Dates(unittest.TestCase):

@@ -73,16 +73,11 @@ SHAPING = {
     "batch": 1,
     "allow-gap": None,
     "apply-deletes": None,
-    "null-partitions": None,
     "create": None,
     "key": "seq",
     "url": "unused",
 }
-FOLLOWING = dict.fromkeys(
-    """follow containing dry-run idle-exit metrics prefix reconcile resync-wait trust-archive
-    trust-database""".split()
-)
-VALUES = SELECTING | SHAPING | FOLLOWING | dict(collections.ChainMap(*FORMAT_OPTIONS.values()))
+VALUES = SELECTING | SHAPING | dict(collections.ChainMap(*FORMAT_OPTIONS.values()))
 # These choose the reader, the table, resources or the order of a state, or matter only for damage.
 OTHERS = """to output force resume face table source-table partition-by engine csv json plan lexicon
 allow-read strict partial unordered scratch-dir threads max-memory max-findings format progress

@@ -241,8 +241,7 @@ class Messages(Network):
 
     def test_readers_warn_of_a_table_that_the_filter_excludes(self):
         url = self.host("source", [row(0, 10)], [row(0, 20)]).url
-        database = "--follow", "--idle-exit", 0, "-o", self.directory / "app.db"
-        readers = ("export", *database), ("export", "--to", "csv"), ("follow", "--idle-exit", 0)
+        readers = ("export", "--to", "csv"), ("follow", "--idle-exit", 0)
         for options, advice in (("--collection", POST, "--from", 1), f"--collection {LIKE}"), (
                 ("--kind", "identity"), "--kind commit"), (("--collection", "app.bsky.*"), None):
             self.record(url, *options, *IDLE)

@@ -175,11 +175,11 @@ class Salvaged(RecordTest):
                 varve("seal", self.copy)
         varve("backup", self.copy, "--into", self.directory / "nights")
         self.record(url, "--limit", 5)
-        self.export()
+        self.follow()
         return url, segments(self.copy)
 
-    def export(self, code: int = 0) -> None:
-        varve("export", self.copy, "--follow", "--table", "posts", "-o", self.directory / "app.db",
+    def follow(self, code: int = 0) -> None:
+        varve("follow", self.copy, "--table", "posts", "--cursor-file", self.directory / "cursor",
               "--idle-exit", 0, code=code)
 
     def fill(self, code: int = 2) -> str:
@@ -210,9 +210,6 @@ class Salvaged(RecordTest):
         for file in files[:2]:
             file.unlink()
         self.assertIn("missing-start", varve("verify", self.copy).stdout)
-        loaded = varve("export", self.copy, "--follow", "--table", "posts", "--idle-exit", 0,
-                       "-o", self.directory / "new.db")
-        self.assertIn("has lost its first segments", loaded.stderr)
         for _ in range(3):
             night = varve("backup", self.copy, "--into", self.directory / "nights",
                           "--keep-last", 1)
@@ -221,7 +218,7 @@ class Salvaged(RecordTest):
         varve("backup", self.copy, "--into", self.directory / "nights")
         self.assertIn("Nothing is lost", self.fill())
         self.assertEqual((rows(self.copy), gaps(self.copy)), (before, []))
-        self.export()
+        self.follow()
 
     def test_a_second_loss_of_the_start_keeps_a_second_backup(self) -> None:
         _, files = self.make_recording()
@@ -335,10 +332,10 @@ class Salvaged(RecordTest):
                 self.assertIn("exit code 66", said)
                 self.assertNotIn("Nothing is lost", said)
                 self.assertEqual((last_seq(self.copy), gaps(self.copy)), (50, [(51, None)]))
-                self.export(code=66)
+                self.follow(code=66)
                 self.record(url, "--limit", 10)
                 self.assertEqual((rows(self.copy), gaps(self.copy)), (rows(self.source), []))
-                self.export()
+                self.follow()
 
     def test_the_end_of_a_copy_that_was_recorded_otherwise_is_not_taken(self) -> None:
         _, files = self.make_recording()

@@ -61,7 +61,6 @@ void define_export_options(py::module_& module) {
       .def_readwrite("row_group", &Options::row_group)
       .def_readwrite("partition_by", &Options::partition_by)
       .def_readwrite("apply_deletes", &Options::apply_deletes)
-      .def_readwrite("null_partitions", &Options::null_partitions)
       .def_readwrite("hidden_dir", &Options::hidden_dir)
       .def_readwrite("installation", &Options::installation)
       .def_readwrite("url", &Options::url)

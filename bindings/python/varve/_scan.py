@@ -241,7 +241,7 @@ class Scan:
         """Writes the rows as `varve export` does: to a file, a Parquet dataset or ClickHouse.
 
         The other keywords are that command's options: force, resume, allow_gap, spreadsheet, bom,
-        row_group, batch, apply_deletes, null_partitions, url, table, create and ca_file. Returns a
+        row_group, batch, apply_deletes, url, table, create and ca_file. Returns a
         dict with `to`, `rows`, `deleted_rows`, `verdict` and `gaps`. Rows that were removed since
         the last run raise varve.Error, unless `allow_gap` is true. A dataset that keeps the records
         of hidden accounts also takes `hidden_dir`, and returns their directory under that key."""

@@ -197,16 +197,11 @@ inline bool changes_rows(std::string_view statement) {
 // Makes the error of a statement that of a trigger, which is given as "NAME on TABLE".
 void blame_trigger(Error& error, std::string_view trigger);
 
-// A reader creates nothing and takes no lock. A feed is an exporter whose errors name the options
-// of `varve feed`.
-enum class Access : std::uint8_t { exporter, feed, reader };
+// A reader creates nothing and takes no lock.
+enum class Access : std::uint8_t { exporter, reader };
 
 // The message of k_second_exporter.
-inline const char* second_exporter_text(Access access) {
-  return access == Access::feed
-             ? "another feed or exporter keeps this database"
-             : "another `varve export --follow` keeps this database, or a feed does";
-}
+inline constexpr const char* k_second_exporter_text = "another feed keeps this database";
 
 // An exporter excludes others with the same `prefix` for as long as its connection lasts.
 Result<std::unique_ptr<Database>> open_sqlite(io::FileSystem& files, const std::string& path,

@@ -74,7 +74,6 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
   Result<void> open(const std::string& url, const std::string& prefix, Access access) {
     url_ = url;
     prefix_ = prefix;
-    access_ = access;
     VARVE_TRY(connect());
     if (access == Access::reader) {
       return {};
@@ -318,7 +317,7 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
 
   std::unexpected<Error> other_exporter(const char* reason) const {
     return fail(ErrorCode::locked, reason,
-                std::string(second_exporter_text(access_)) +
+                std::string(k_second_exporter_text) +
                     (is_pooled_ ? ", or the connection pooler has kept the lock of an earlier "
                                   "one; in that case, restart the pooler"
                                 : ""),
@@ -381,9 +380,8 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
       const PGPing answer = ping_();
       if (answer == PQPING_NO_ATTEMPT) {  // libpq's message would quote it
         return fail(ErrorCode::invalid_argument, "url",
-                    std::string(access_ == Access::exporter ? "--url" : "-o") +
-                        ": libpq rejects the address or one of its settings; expected "
-                        "postgresql://[USER@][HOST][:PORT]/DATABASE[?SETTING=VALUE]");
+                    "-o: libpq rejects the address or one of its settings; expected "
+                    "postgresql://[USER@][HOST][:PORT]/DATABASE[?SETTING=VALUE]");
       }
       if (answer != PQPING_OK) {
         return connection_error();
@@ -480,8 +478,7 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
     }
     if (state == k_setting_exceeded_state) {
       return fail(ErrorCode::io, state,
-                  std::string(message) + "; raise that setting for the exporter's role",
-                  k_shown_as);
+                  std::string(message) + "; raise that setting for the feed's role", k_shown_as);
     }
     const bool passes = is_among(k_passing_states);
     auto failure =
@@ -494,7 +491,6 @@ class PostgresDatabase final : public Database, public BackgroundStatement {
   const PostgresLibrary& pq_;
   std::string url_;
   std::string prefix_;
-  Access access_ = Access::exporter;
   std::function<PGPing()> ping_;
   Owned<PGconn> connection_;
   PostgresEncoder encoder_;
@@ -514,8 +510,7 @@ Result<std::unique_ptr<Database>> open_postgres(const std::string& url, const st
   const PostgresLibrary* const pq = PostgresLibrary::get();
   if (pq == nullptr) {
     return fail(ErrorCode::unsupported, "libpq",
-                std::string(access == Access::exporter ? "--to postgres" : "PostgreSQL") +
-                    " needs libpq.so.5; install it (on Debian and Ubuntu: libpq5)");
+                "PostgreSQL needs libpq.so.5; install it (on Debian and Ubuntu: libpq5)");
   }
   auto database = std::make_unique<PostgresDatabase>(*pq);
   VARVE_TRY(database->open(url, prefix, access));

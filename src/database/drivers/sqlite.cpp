@@ -114,7 +114,7 @@ class SqliteDatabase final : public Database {
     VARVE_ASSIGN(lock_, files.open_file(lock, io::OpenMode::create));
     auto locked = lock_->lock(io::LockKind::exclusive);
     if (!locked && locked.error().code == ErrorCode::locked) {
-      return fail(ErrorCode::locked, k_second_exporter, second_exporter_text(access), path_);
+      return fail(ErrorCode::locked, k_second_exporter, k_second_exporter_text, path_);
     }
     return locked;
   }

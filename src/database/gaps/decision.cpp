@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/format.hpp"
-#include "base/json_writer.hpp"
 #include "database/gaps/decision_steps.hpp"
 #include "database/gaps/descriptions.hpp"
 
@@ -13,60 +12,24 @@ namespace varve::database {
 
 namespace {
 
-void pass_break_and_fetch(GapDecider& decider, const model::Continuity& how) {
-  using enum model::Continuity::Kind;
-  const DatabaseFacts& facts = decider.facts;
-  if (how.kind == missing || (how.kind == hole && how.gap.recorded)) {
-    decider.decision.ledger.note({how.gap, model::GapOrigin::own_loss}, state_of_unread(how.gap));
-    decider.miss({facts.read_us.value_or(INT64_MIN), std::nullopt, describe_break(how)});
-  } else if (how.kind == hole) {
-    decider.decision.refusal = how.error(facts.archive);  // the keeper repairs it first
-  } else {
-    // The next connection finds its position by time.
-    decider.decision.refusal =
-        fail(ErrorCode::locked, model::k_went_back_reason, how.text(), facts.archive).error();
-  }
-}
-
-const char* remedy_of_break(const model::Continuity& how) {
-  if (how.kind != model::Continuity::Kind::hole) {
-    return "; let the recorder catch up, then run this command once with --reconcile "
-           "--trust-database; --reconcile alone undoes the changes that the archive lacks";
-  }
-  if (how.gap.recorded) {
-    return "; pass --allow-gap to continue, and `varve record --refetch gaps` can then repair "
-           "the rows";
-  }
-  return "; put the segment back, run `varve repair`, or pass --allow-gap to continue without it";
-}
-
-// A gap behind the cursor can also come from a restore, after the database had its changes.
+// A gap behind the cursor can also come from a restore, after the database had its changes. A poll
+// can read past a source's gap before it sees the list, so the cursor shows nothing. In doubt, the
+// gap's time is both fetched and guarded.
 Result<void> decide_listed_gap(GapDecider& decider, const NewListedGap& met) {
   const model::LogGap& gap = met.gap;
+  const DatabaseFacts& facts = decider.facts;
   KnownGaps& ledger = decider.decision.ledger;
   VARVE_ASSIGN(const model::GapPlace place, met.probe.place(gap));
-  if (decider.facts.can_fetch) {
-    // A poll can read past a source's gap before it sees the list, so the cursor shows nothing. In
-    // doubt, its time is both fetched and guarded.
-    const DatabaseFacts& facts = decider.facts;
-    const bool is_by_cursor = gap.source.empty() || !place.since_us;
-    const auto read_us = is_by_cursor ? facts.read_us : ledger.ahead_until_us();
-    const bool is_missed = decider.miss_after(read_us.value_or(INT64_MIN), gap, place);
-    // A gap of no duration stands for the lost rows of a refetch, which the database may have had.
-    const bool is_unread = place.since_us && place.since_us != place.until_us &&
-                           place.since_us >= (is_by_cursor ? facts.read_us : facts.earlier_read_us);
-    ledger.note(gap, !is_missed  ? GapState::kept
-                     : is_unread ? state_of_unread(gap)
-                                 : GapState::missed);
+  const bool is_by_cursor = gap.source.empty() || !place.since_us;
+  const auto read_us = is_by_cursor ? facts.read_us : ledger.ahead_until_us();
+  if (!decider.miss_after(read_us.value_or(INT64_MIN), gap, place)) {
+    ledger.note(gap, GapState::kept);
     return {};
   }
   // A gap of no duration stands for the lost rows of a refetch, which the database may have had.
-  const bool has_extent = gap.first || (gap.since_us && gap.since_us != gap.until_us);
-  const bool is_ahead =
-      has_extent && place.after >= met.reached.last && place.since_us >= ledger.ahead_until_us();
-  VARVE_ASSIGN(const bool is_recorded, has_events_of(gap, met.probe));
-  ledger.note(gap, is_ahead && !is_recorded ? GapState::missed : GapState::kept);
-  decider.report(describe_listed_gap(gap), "; `varve record --refetch gaps` can repair them");
+  const bool is_unread = place.since_us && place.since_us != place.until_us &&
+                         place.since_us >= (is_by_cursor ? facts.read_us : facts.earlier_read_us);
+  ledger.note(gap, is_unread ? state_of_unread(gap) : GapState::missed);
   return {};
 }
 
@@ -82,9 +45,7 @@ void GapDecider::report(const std::string& description, std::string_view remedy)
 
 void GapDecider::miss(const MissedSpan& span) {
   report(span.description, "; that time is fetched again if a server still has it");
-  if (facts.can_fetch) {
-    decision.fetches.push_back(span);
-  }
+  decision.fetches.push_back(span);
 }
 
 bool GapDecider::miss_after(std::int64_t read_us, const model::LogGap& gap,
@@ -99,40 +60,16 @@ bool GapDecider::miss_after(std::int64_t read_us, const model::LogGap& gap,
 
 void GapDecider::pass(const model::Continuity& how) {
   using enum model::Continuity::Kind;
-  if (facts.can_fetch) {
-    pass_break_and_fetch(*this, how);
-  } else if ((how.kind == missing || how.kind == hole) && facts.allows_gaps) {
-    const model::LogGap gap{how.gap, model::GapOrigin::own_loss};
-    if (decision.ledger.state_of(gap) == GapState::unknown) {
-      const bool has_read = decision.ledger.ahead_until_us() > facts.committed_us;
-      decision.ledger.note(gap, has_read ? GapState::kept : GapState::missed);
-    }
-    report(describe_break(how));
+  if (how.kind == missing || (how.kind == hole && how.gap.recorded)) {
+    decision.ledger.note({how.gap, model::GapOrigin::own_loss}, state_of_unread(how.gap));
+    miss({facts.read_us.value_or(INT64_MIN), std::nullopt, describe_break(how)});
+  } else if (how.kind == hole) {
+    decision.refusal = how.error(facts.archive);  // the keeper repairs it first
   } else {
-    Error error = how.error(facts.archive);
-    error.message += remedy_of_break(how) + refetch_advice(how, facts.committed_us);
-    decision.refusal = std::move(error);
+    // The next connection finds its position by time.
+    decision.refusal =
+        fail(ErrorCode::locked, model::k_went_back_reason, how.text(), facts.archive).error();
   }
-}
-
-Result<bool> has_events_of(const model::LogGap& gap, ArchiveProbe& probe) {
-  if (gap.source.empty() || !gap.since_us || !gap.until_us || *gap.since_us >= *gap.until_us) {
-    return false;
-  }
-  // Times need not ascend, so the numbers must fit too.
-  VARVE_ASSIGN(const auto row,
-               probe.first_row({gap.first, gap.last, *gap.since_us + 1, gap.until_us, {}}));
-  return row.has_value();
-}
-
-std::string refetch_advice(const model::Continuity& how, std::int64_t last_time_us) {
-  std::string advice;
-  if (how.kind == model::Continuity::Kind::missing && last_time_us != 0) {
-    advice =
-        ". To fetch the missed changes, first run the recorder once with --refetch all --since ";
-    base::append_rfc3339(advice, last_time_us);
-  }
-  return advice;
 }
 
 Result<GapDecision> decide(const DatabaseFacts& facts, const GapOccasion& occasion) {
@@ -141,8 +78,6 @@ Result<GapDecision> decide(const DatabaseFacts& facts, const GapOccasion& occasi
     decider.miss(*span);
   } else if (const auto* const broken = std::get_if<CursorBreak>(&occasion)) {
     decider.pass(broken->how);
-  } else if (const auto* const damage = std::get_if<SkippedDamage>(&occasion)) {
-    decider.report(damage->description);
   } else if (const auto* const listed = std::get_if<NewListedGap>(&occasion)) {
     VARVE_TRY(decide_listed_gap(decider, *listed));
   } else {

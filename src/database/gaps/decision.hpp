@@ -5,8 +5,6 @@
 // 2. decide() returns the next ledger, the missed times, the warnings, and the limits of a load.
 //    It changes nothing.
 // 3. DatabaseSession::meet() applies that.
-//
-// `varve feed` and `varve export --follow` differ only in DatabaseFacts::can_fetch.
 #pragma once
 
 #include <cstdint>
@@ -27,18 +25,13 @@ class ArchiveProbe {
   virtual Result<std::optional<model::Cursor>> first_row(const Predicate& rows) = 0;
   virtual Result<std::optional<model::Cursor>> last_row_up_to(std::uint64_t seq) = 0;
   virtual Result<model::GapPlace> place(const model::Gap& gap) = 0;
-  // Whether its first segments are lost. A scan cannot distinguish that from retention.
-  virtual bool has_lost_start() = 0;
 };
 
 struct DatabaseFacts {
   const KnownGaps& ledger;
-  bool can_fetch = false;                            // a keeper has missed times fetched again
-  std::optional<std::int64_t> read_us = {};          // MissedTimes::read_us(), if it can
-  std::optional<std::int64_t> earlier_read_us = {};  // MissedTimes::earlier_read_us()
-  std::int64_t committed_us = 0;  // the time of this run's last committed event, or 0
+  std::optional<std::int64_t> read_us = {};  // see MissedTimes for these two
+  std::optional<std::int64_t> earlier_read_us = {};
   Trust trust = Trust::neither;
-  bool allows_gaps = false;  // --allow-gap
   std::string archive = {};  // its path, for errors
 };
 
@@ -56,16 +49,10 @@ struct CursorBreak {
   model::Continuity how;
 };
 
-// --allow-gap has let a scan continue after damage.
-struct SkippedDamage {
-  std::string description;
-};
-
 // While following, the archive lists a gap that the ledger does not have.
 struct NewListedGap {
   ArchiveProbe& probe;
   model::LogGap gap;
-  model::Cursor reached;
 };
 
 // Tables are about to be filled, checked again or reconciled.
@@ -79,14 +66,13 @@ struct PlannedLoad {
   bool has_old_table = false;
   bool has_new_columns = false;  // or new rules, for an old table
   bool reconciles = false;
-  bool has_other_filters = false;  // than those with which the tables were filled
-  // These come from a keeper.
+  // These come from the keeper.
   bool has_history = false;
   std::optional<std::int64_t> recorded_since_us = {};
   std::vector<MissedSpan> pauses = {};  // of the new tables' collections
 };
 
-using GapOccasion = std::variant<MissedSpan, CursorBreak, SkippedDamage, NewListedGap, PlannedLoad>;
+using GapOccasion = std::variant<MissedSpan, CursorBreak, NewListedGap, PlannedLoad>;
 
 // What a load may take from the archive.
 struct LoadLimits {
@@ -94,17 +80,17 @@ struct LoadLimits {
   std::optional<std::uint64_t> last_seq = {};     // the feed brings the later rows
   std::optional<std::uint64_t> guarded_seq = {};  // see DatabaseLoad for this and the next
   bool removes_absent_rows = false;
-  // The archive has all later events that the database has read. Only with a keeper, which may
-  // fetch the earlier ones, and only if a table has new columns.
+  // The archive has all later events that the database has read. The keeper may fetch the earlier
+  // ones. Only if a table has new columns.
   std::optional<std::int64_t> incomplete_until_us = {};
 };
 
 struct GapDecision {
   KnownGaps ledger;
-  std::vector<MissedSpan> fetches = {};  // only if the database can fetch
+  std::vector<MissedSpan> fetches = {};
   std::vector<std::string> warnings = {};
-  // The run must stop, as if a load could undo what the database has read. Only the warnings then
-  // count.
+  // The session must end, because the archive needs a repair or has changed. Only the warnings
+  // then count.
   std::optional<Error> refusal = {};
   LoadLimits load = {};  // only for a PlannedLoad
 };

@@ -16,7 +16,7 @@ struct GapDecider {
 
   // Lists the gap for people, and warns unless it was just listed.
   void report(const std::string& description, std::string_view remedy = "");
-  // The same, and it has that time fetched if it can.
+  // The same, and it has that time fetched.
   void miss(const MissedSpan& span);
   // Does so for the part of a listed gap after `read_us`, and returns whether there is one.
   bool miss_after(std::int64_t read_us, const model::LogGap& gap, const model::GapPlace& place);
@@ -31,13 +31,5 @@ inline GapState state_of_unread(const model::Gap& gap) {
 
 // See load_decision.cpp.
 Result<void> decide_load(GapDecider& decider, const PlannedLoad& load);
-
-// Whether the log has events from within a source's gap. It stays listed when a recorder gets them
-// after a lost end or a restore, so a database that passes it has not missed them.
-Result<bool> has_events_of(const model::LogGap& gap, ArchiveProbe& probe);
-
-// A further sentence if events expired before the database read them, and otherwise nothing.
-// `last_time_us` is the time of its last event, or 0.
-std::string refetch_advice(const model::Continuity& how, std::int64_t last_time_us);
 
 }  // namespace varve::database

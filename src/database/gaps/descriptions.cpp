@@ -91,8 +91,4 @@ std::string describe_account_pause(const MissedTime& pause) {
                       described_time(pause.since_us), described_time(pause.until_us));
 }
 
-std::string describe_damage(const Finding& finding) {
-  return base::format("{} is unreadable at offset {}", finding.file, finding.offset);
-}
-
 }  // namespace varve::database

@@ -28,7 +28,5 @@ std::string describe_lost_events(std::int64_t since_us);
 // See ArchiveKeeper::pause_of() and account_pause().
 std::string describe_collection_pause(std::string_view collection, const MissedTime& pause);
 std::string describe_account_pause(const MissedTime& pause);
-// Damage that --allow-gap has skipped.
-std::string describe_damage(const Finding& finding);
 
 }  // namespace varve::database

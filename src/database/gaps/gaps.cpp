@@ -106,18 +106,6 @@ void KnownGaps::note_corrections_since(std::int64_t time_us) {
   }
 }
 
-std::vector<model::Gap> KnownGaps::possibly_read() const {
-  std::vector<model::Gap> gaps;
-  for (const auto& [key, entry] : entries_) {
-    const model::Gap& gap = entry.bounds;
-    const bool marks_time_ahead = gap.until_us && !gap.first && !gap.since_us;
-    if (entry.state != GapState::missed && !marks_time_ahead) {
-      gaps.push_back(gap);
-    }
-  }
-  return gaps;
-}
-
 std::optional<std::int64_t> KnownGaps::ahead_until_us() const {
   std::optional<std::int64_t> until_us;
   for (const auto& [key, entry] : entries_) {
@@ -130,14 +118,6 @@ std::optional<std::int64_t> KnownGaps::ahead_until_us() const {
 
 void KnownGaps::note_ahead_until(std::int64_t time_us) {
   note({{.until_us = time_us}, model::GapOrigin::source}, GapState::kept);
-}
-
-// The entries stay, because an empty table is that of release 0.4.
-void KnownGaps::forget_states() {
-  for (auto& [key, entry] : entries_) {
-    entry.state = GapState::unknown;
-    changed_.insert(key);
-  }
 }
 
 Result<std::int64_t> GapLedger::write() {

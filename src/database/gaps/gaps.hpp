@@ -29,14 +29,10 @@ class KnownGaps {
   void note(const model::LogGap& gap, GapState state);
   // A fetch has corrected the rows from this time on. A restore can take that from the archive.
   void note_corrections_since(std::int64_t time_us);
-  // The bounds of the noted gaps whose changes the database may have, listed or not.
-  std::vector<model::Gap> possibly_read() const;
-  // A reconcile can move the cursor back and still keep later changes, or rows of an abandoned
-  // history. This is the time up to which the database has read those.
+  // After a repair or a restore, the cursor can move back while the database keeps later changes,
+  // or rows of an abandoned history. This is the time up to which it has read those.
   std::optional<std::int64_t> ahead_until_us() const;
   void note_ahead_until(std::int64_t time_us);
-  // For a load, which may bring the rows of a gap that has been filled since.
-  void forget_states();
   // False if the description awaits GapLedger::write() already.
   bool list(const std::string& description) { return descriptions_.insert(description).second; }
 

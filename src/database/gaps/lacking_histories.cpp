@@ -9,9 +9,6 @@
 namespace varve::database {
 
 Result<void> LackingHistories::read() {
-  if (keeper_ == nullptr) {
-    return {};
-  }
   VARVE_ASSIGN(const auto found,
                database_.run(base::format("select description from {} where description like '{}%'",
                                           layout_.own("varve_gaps"), k_lacking_history)));
@@ -20,7 +17,7 @@ Result<void> LackingHistories::read() {
 }
 
 std::optional<LackingHistories::Descriptions> LackingHistories::wanted() const {
-  const auto collections = keeper_ != nullptr ? keeper_->lacking_histories() : std::nullopt;
+  const auto collections = keeper_.lacking_histories();
   if (!collections) {
     return std::nullopt;
   }

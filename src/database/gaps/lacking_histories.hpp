@@ -12,10 +12,10 @@
 
 namespace varve::database {
 
-// The arguments of the constructor outlive the object. Without a keeper, it does nothing.
+// The arguments of the constructor outlive the object.
 class LackingHistories {
  public:
-  LackingHistories(Database& database, const DatabaseLayout& layout, ArchiveKeeper* keeper)
+  LackingHistories(Database& database, const DatabaseLayout& layout, ArchiveKeeper& keeper)
       : database_(database), layout_(layout), keeper_(keeper) {}
 
   // Call it first.
@@ -32,7 +32,7 @@ class LackingHistories {
 
   Database& database_;
   const DatabaseLayout& layout_;
-  ArchiveKeeper* const keeper_;
+  ArchiveKeeper& keeper_;
   Descriptions listed_;
 };
 

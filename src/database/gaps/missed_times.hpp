@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The times that a database has missed, for an exporter with a keeper (archive_keeper.hpp).
+// The times that a database has missed, which its keeper fetches (archive_keeper.hpp).
 //
 //   varve_missed    one row for each gap that is open
 //   varve_reached   the time of the last event that the database has read

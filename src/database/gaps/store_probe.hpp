@@ -2,7 +2,6 @@
 // Answers the questions of decide() from an archive.
 #pragma once
 
-#include <algorithm>
 #include <utility>
 
 #include "database/gaps/decision.hpp"
@@ -24,14 +23,6 @@ class StoreProbe final : public ArchiveProbe {
   }
   Result<model::GapPlace> place(const model::Gap& gap) override {
     return model::place_gap(gap, format_, log_);
-  }
-  // The load reports any other fault.
-  bool has_lost_start() override {
-    VerifyRequest quick;
-    quick.quick = true;
-    FindingList findings;
-    return log_.verify(quick, findings) &&
-           std::ranges::count(findings.findings(), "missing-start", &Finding::code) != 0;
   }
 
  private:

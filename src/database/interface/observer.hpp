@@ -11,8 +11,6 @@ namespace varve::database {
 class DatabaseObserver : public exports::ExportObserver {
  public:
   virtual void say(const std::string& text) = 0;
-  // A dry run calls it for each row that the reconcile would remove.
-  virtual void would_remove(const std::string& table, const std::string& uri) = 0;
 };
 
 }  // namespace varve::database

@@ -45,15 +45,13 @@ struct DatabaseOptions {
   std::shared_ptr<const void> lexicon_pin;  // keeps the lexicons of `source` as they were read
   std::vector<std::string> containing;
   bool reconcile = false;
-  bool dry_run = false;        // of the reconcile, after which the run ends
   bool counts_lists = false;   // keep the counters that need a read of the database's lists
   bool keeps_changes = false;  // create the table of change_table.hpp
   std::optional<std::int64_t> first_start_us;  // of the feed; earlier events are not live
   Trust trust = Trust::neither;
   std::chrono::milliseconds resync_wait = std::chrono::minutes(5);
 
-  // If set, the exporter passes every listed gap and a changed archive, and stops only at damage.
-  // It outlives the run.
+  // keep_database() needs it, and it outlives the run.
   ArchiveKeeper* keeper = nullptr;
   // If set, its ring ends the wait between two polls of the archive. It outlives the run.
   base::Doorbell* new_rows = nullptr;

@@ -34,7 +34,7 @@ enum StateColumn : std::uint8_t {
 }  // namespace
 
 Result<void> ChangeWatch::read_fetched_rows() {
-  if (!fetched_ && options_.keeper != nullptr) {
+  if (!fetched_) {
     VARVE_ASSIGN(fetched_, options_.keeper->fetched_rows());
   }
   return {};

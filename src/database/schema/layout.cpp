@@ -321,7 +321,7 @@ Result<bool> DatabaseLayout::prepare(Database& database) const {
     if (exists && std::ranges::count(tables, name, &Table::name) == 0) {
       return exports::usage_error(
           base::format("the database also has the table {}, which would go stale; name it with "
-                       "--table, and pass its lexicon if it has one, or drop it with its view",
+                       "--table, and pass --app if it has a lexicon, or drop it with its view",
                        name));
     }
     if (!exists) {

@@ -12,7 +12,7 @@
 //   varve_gaps        what the archive could not supply
 //   varve_gap_bounds  the ranges of those gaps, and whether the database had read them
 //   varve_status_times   see status_times.hpp
-//   varve_missed, varve_reached   only with a keeper; see missed_times.hpp
+//   varve_missed, varve_reached   see missed_times.hpp
 //   varve_delivered, varve_revisions   only after a history; see delivered_records.hpp
 //   varve_changes*    only with --changes; see change_table.hpp
 //   authors, varve_author_checks   only with --app; see author_table.hpp

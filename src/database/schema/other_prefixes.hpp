@@ -2,8 +2,8 @@
 // The tables that a feed has left behind, because its --prefix was changed or omitted.
 //
 // Two archives of one server have the same cursors, so a feed names its archive in varve_columns,
-// in a row that belongs to no table. An exporter removes that row. An archive has only one feed at
-// a time, so nothing keeps the tables of another prefix that still name this archive.
+// in a row that belongs to no table. An archive has only one feed at a time, so nothing keeps the
+// tables of another prefix that still name this archive.
 #pragma once
 
 #include <string>

@@ -18,7 +18,7 @@ bool is_column_of(const ColumnEntry& stored, const ColumnEntry& offered) {
   if (stored.meaning != offered.meaning || stored.has_role()) {
     return stored.meaning == offered.meaning;
   }
-  // Release 0.7 and --lexicon store no path.
+  // Only --app stores a path, from release 0.8 on.
   if (stored.path.empty()) {
     return (stored.field.empty() ? stored.name : stored.field) == offered.name;
   }
@@ -83,7 +83,7 @@ Result<void> check_stored_table(const StoredTable& stored, const WantedTable& wa
   if (stored.is_varves && key != nullptr && key->meaning != collection) {
     return exports::usage_error(base::format(
         "the table {} has `uri {}`, but the lexicon now gives `uri {}`; pass the lexicon of its "
-        "own record type with --lexicon or a feed's --app, or start new tables with --prefix",
+        "own record type with --app, or start new tables with --prefix",
         wanted.name, key->meaning, collection));
   }
   for (const ColumnEntry& column : filled_columns(stored)) {

@@ -252,8 +252,9 @@ std::expected<void, output::OutputError> write_dataset(const ExportJob& job, Sca
   VARVE_TRY(load_parquet_writer(job.options));
   const auto existing = output::read_dataset_summary(job.files, path);
   const bool extends = existing && !job.options.force;
-  DatasetSettings wanted{job.options.null_partitions, request.predicate.until_us,
-                         request.options.contains(model::k_active_only_option), request.columns};
+  DatasetSettings wanted{.until_us = request.predicate.until_us,
+                         .active_only = request.options.contains(model::k_active_only_option),
+                         .columns = request.columns};
   VARVE_TRY(HiddenRows::check_place(job, wanted.active_only));
   VARVE_ASSIGN(const DatasetType type, dataset_type(job, request, extends ? &*existing : nullptr));
   wanted.table = type.table;

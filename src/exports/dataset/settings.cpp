@@ -73,7 +73,7 @@ DatasetSettings existing_settings(const ExportJob& job, const ScanRequest& reque
   DatasetSettings tried = wanted;
   const auto matches = [&] {
     for (const auto& until : untils) {
-      for (const bool null_partitions : {wanted.null_partitions, true}) {
+      for (const bool null_partitions : {false, true}) {
         for (const bool active_only :
              {wanted.active_only, wanted.active_only && !may_start_hiding}) {
           tried.until_us = until;

@@ -9,7 +9,7 @@
 namespace varve::exports {
 
 struct DatasetSettings {
-  bool null_partitions = false;  // as the first release wrote them
+  bool null_partitions = false;  // only in a dataset that an earlier release began
   std::optional<std::int64_t> until_us;
   bool active_only = false;
   std::vector<std::string> columns;

@@ -293,7 +293,7 @@ struct ArchiveFillRules final : model::LogFillRules {
   }
   std::string_view blind_spots() const override {
     return "An archive cannot always show that its newest rows or its oldest segments were "
-           "deleted. An exporter that had read the newest then stops with exit code 66, until a "
+           "deleted. A follower that had read the newest then stops with exit code 66, until a "
            "recorder has fetched them again.";
   }
 };

@@ -433,7 +433,7 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
         model::consequence_of(
             "gaps", Bound::exact, count,
             base::format(
-                "the archive will list {}, before which followers and exporters stop until "
+                "the archive will list {}, before which followers and exports stop until "
                 "you pass --allow-gap{}",
                 model::count_of(count, "new gap"),
                 is_recording(log) ? "; `varve record --refetch gaps` repairs the records" : ""),
@@ -441,14 +441,14 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
   }
   if (const std::size_t count = open.size(); count != 0) {
     model::add_consequence(
-        report, model::consequence_of(
-                    "end_lost", Bound::exact, count,
-                    is_recording(log)
-                        ? "the archive will list its end as a gap, until the next `varve "
-                          "record` fetches those events again; an exporter that had read them "
-                          "stops with exit code 66 until then"
-                        : "the archive will list its end as a gap of unknown length",
-                    std::move(open)));
+        report,
+        model::consequence_of(
+            "end_lost", Bound::exact, count,
+            is_recording(log) ? "the archive will list its end as a gap, until the next `varve "
+                                "record` fetches those events again; a follower that had read them "
+                                "stops with exit code 66 until then"
+                              : "the archive will list its end as a gap of unknown length",
+            std::move(open)));
   }
 }
 
@@ -456,7 +456,7 @@ Consequence unfinished_end() {
   return model::consequence_of(
       "end_unfinished", model::Bound::at_least, 0,
       "the archive ends as after a crash, which loses no acknowledged row; if something "
-      "else shortened it, later rows are lost without a gap, and an exporter that had read "
+      "else shortened it, later rows are lost without a gap, and a follower that had read "
       "them stops with exit code 66 until a recorder has fetched them again");
 }
 

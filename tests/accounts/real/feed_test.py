@@ -139,7 +139,7 @@ class Feed(RecordTest):
         lexicon.write_text(json.dumps(LEXICON))
         self.database = self.directory / "app.db"
         self.words = ["feed", self.serve(self.source).url, "--history", "-o", self.database,
-                      "--lexicon", lexicon, *(f"--table={table}" for table in TABLES),
+                      "--app", lexicon, *(f"--table={table}" for table in TABLES),
                       "--plc", self.network.plc, "--relay", relay.url,
                       *(f"--trust-host={url.split('/')[2]}" for url in self.network.hosts)]
 

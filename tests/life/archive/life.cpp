@@ -33,15 +33,14 @@ std::vector<ArchiveLife::Step> ArchiveLife::steps() {
 }
 
 std::vector<ArchiveLife::Step> ArchiveLife::steps_of_readers() {
+  using database::Trust;
+  const auto some_trust = [this] { return one_in(2) ? Trust::database : Trust::neither; };
   return {
-      {"export", 13, [this] { database_.follow(sometimes("--allow-gap", 2)); }},
+      {"export", 13, [this] { database_.follow(); }},
       {"reconcile", 5,
-       [this] {
-         database_.reconcile(one_in(12) ? Printed::Command{"--trust-archive"}
-                                        : sometimes("--trust-database", 2));
-       }},
-      {"new column", 2, [this] { database_.add_column(sometimes("--trust-database", 2)); }},
-      {"new table", 2, [this] { database_.add_table(sometimes("--trust-database", 2)); }},
+       [=, this] { database_.reconcile(one_in(12) ? Trust::archive : some_trust()); }},
+      {"new column", 2, [=, this] { database_.add_column(some_trust()); }},
+      {"new table", 2, [=, this] { database_.add_table(some_trust()); }},
       {"follow", 5, [this] { follower_.follow(); }},
       {"dataset", 4, [this] { has_dataset_ ? dataset_.follow() : void(); }},
   };
@@ -70,7 +69,7 @@ void ArchiveLife::finish() {
   if (!has_readers_) {
     return;
   }
-  const Printed done = database_.reconcile({"--trust-database"});
+  const Printed done = database_.reconcile(database::Trust::database);
   VARVE_RULE(repair_works, done.exit_code == 0, done.text());
   if (network_.kept != 0 || keep_.age) {
     return;
@@ -101,10 +100,6 @@ std::string ArchiveLife::state() {
     text += path + ' ' + (path.contains(".json") ? std::string(base::as_text(bytes)) : "\n");
   }
   return text;
-}
-
-Printed::Command ArchiveLife::sometimes(const char* option, std::uint64_t count) {
-  return one_in(count) ? Printed::Command{option} : Printed::Command{};
 }
 
 void ArchiveLife::change(std::uint64_t count) {

@@ -67,7 +67,6 @@ class ArchiveLife final : public ProductLife {
   static std::string path_of(const std::string& name) {
     return std::string(k_life_archive) + '/' + name;
   }
-  Printed::Command sometimes(const char* option, std::uint64_t count);
   void change(std::uint64_t count);
   // Returns the rows that have gone.
   ArchiveRows reread();

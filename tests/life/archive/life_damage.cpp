@@ -162,7 +162,6 @@ void ArchiveLife::after_damage_to_gaps() {
   } else if (lines_of(std::string(base::as_text(bytes))).size() < before.size()) {
     now_.truth.unlisted_until_us = environment.now_us();
     note_unlisted_events();
-    database_.after_silent_loss_of(damaged_.at(path_of(k_gap_list)));
   }
 }
 

@@ -9,21 +9,20 @@ namespace varve::test {
 namespace {
 
 LifePlan archive_plan(const std::string& url) {
-  return {
-      .name = "archive",
-      .make = [url](std::uint64_t seed) { return std::make_unique<ArchiveLife>(seed, url); },
-      .seeds = 48,
-      .steps = 125,
-      .situations = {"damage", "a listed gap", "a restored archive"},
-      .events = {"export", "reconcile", "new column", "new table", "follow", "backup", "refetch",
-                 "compact"},
-      .also = {"recorder's gap", "retention", "refetched row", "guarded reconcile",
-               "foretold removal", "filled column during a listed gap", "salvage", "filled row",
-               "spared last copy", "spared part", "follow starts again", "true database",
-               "reused copy", "harmless repair", "harmful repair", "plan read", "repair by fill",
-               "damage to the list of gaps", "pruning after a repair without a loss"},
-      .depends_on_zstd = true,
-      .depends_on_duckdb = true};
+  return {.name = "archive",
+          .make = [url](std::uint64_t seed) { return std::make_unique<ArchiveLife>(seed, url); },
+          .seeds = 48,
+          .steps = 125,
+          .situations = {"damage", "a listed gap", "a restored archive"},
+          .events = {"export", "reconcile", "new column", "new table", "follow", "backup",
+                     "refetch", "compact"},
+          .also = {"recorder's gap", "retention", "refetched row", "guarded reconcile",
+                   "filled column during a listed gap", "salvage", "filled row", "spared last copy",
+                   "spared part", "follow starts again", "true database", "reused copy",
+                   "harmless repair", "harmful repair", "plan read", "repair by fill",
+                   "damage to the list of gaps", "pruning after a repair without a loss"},
+          .depends_on_zstd = true,
+          .depends_on_duckdb = true};
 }
 const LifeRegistration k_archive_life(archive_plan(""));
 

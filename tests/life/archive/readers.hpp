@@ -5,7 +5,9 @@
 #include <format>
 
 #include "base/format.hpp"
+#include "base/interrupt.hpp"
 #include "database/drivers/database.hpp"
+#include "database/export_database.hpp"
 #include "exports/dataset/part.hpp"
 #include "tests/life/archive/copies.hpp"
 #include "tests/support.hpp"
@@ -27,8 +29,12 @@ inline std::uint64_t seq_of_cursor(std::string text) {
   return model::Cursor::parse(text).value_or(model::Cursor()).last.value_or(0);
 }
 
-class LifeDatabase {
+// The exporter of a feed. The life's operator records and repairs the archive, and this keeper
+// fetches nothing, so each load meets open gaps.
+class LifeDatabase final : database::ArchiveKeeper, database::DatabaseObserver {
  public:
+  using Trust = database::Trust;
+
   // An empty `url` means SQLite.
   LifeDatabase(ArchiveNow& archive, const std::string& url) : now_(archive), life_(archive.life) {
     if (url.empty()) {
@@ -41,46 +47,49 @@ class LifeDatabase {
       life_.disk.settle();
       sql_ = must(database::open_sqlite(life_.disk, path, "life_"));
       run("pragma synchronous = off");
-      target_ = {"-o", path};
+      options_.sqlite_path = path;
     } else {
       sql_ = must(database::open_postgres(url, "life_"));
       run("drop schema public cascade");
       run("create schema public");
-      target_ = {"--to", "postgres", "--url", url};
+      options_.postgres_url = url;
     }
+    options_.source.path = k_life_archive;
+    options_.source.idle_exit = options_.resync_wait = std::chrono::seconds(0);
+    options_.source.open.threads = options_.source.scan.threads = 1;
+    options_.keeper = this;
   }
 
-  Printed follow(const Printed::Command& more = {}) {
-    const Printed done = call(more);
-    const bool reconciles = std::ranges::count(more, "--reconcile") != 0;
+  Printed follow(Trust trust = Trust::neither, bool reconciles = false) {
+    database::DatabaseCounters counters;
+    const Printed done = call(trust, reconciles, counters);
     if (columns_of("varve_place").empty()) {
       return done;
     }
-    const bool has_finished = done.says("the database is at seq");
+    const bool has_committed = counters.transactions != 0;
+    const bool has_finished =
+        done.exit_code == 0 && has_committed && run("select 1 from varve_unconfirmed").empty();
     const auto cursor = model::Cursor::parse(run("select cursor from varve_place").at(0)).value();
     const std::uint64_t last = cursor.last.value_or(0);
-    const bool has_reconciled = reconciles && has_finished;
-    // A reconcile is committed before the run follows the archive, where a gap may stop it.
-    const bool has_announced = has_reconciled || done.says("--reconcile will remove");
-    const bool undoes = has_announced && (done.says("undoes the later changes") ||
-                                          std::ranges::count(more, "--trust-archive") != 0);
+    // A reconcile is committed before the run follows the archive, where damage may stop it.
+    const bool has_reconciled = reconciles && has_committed;
+    const bool undoes = has_reconciled && trust == Trust::archive;
     const bool undoes_unlisted =
-        (fills_column_ && has_unseen_gap_) || (has_announced && now_.truth.unlisted_until_us != 0);
-    if (has_finished) {
-      seen_gaps_ = base::as_text(life_.disk.get(std::string(k_life_archive) + "/varve-gaps.jsonl")
-                                     .value_or(std::vector<std::byte>()));
-    }
+        (has_reconciled || fills_column_) && now_.truth.unlisted_until_us != 0;
     // A reconcile takes all rows again, except those that it names and the database had read.
-    std::uint64_t after = has_reconciled ? 0 : seq_;
+    std::uint64_t after = has_reconciled ? 0 : has_committed ? last_read_seq() : last;
     if (const std::size_t at = done.err.find("lacks after seq "); at != std::string::npos) {
-      after = last_kept_seq(std::stoull(done.err.substr(at + 16)), done).value_or(after);
+      after = has_reconciled ? std::stoull(done.err.substr(at + 16)) : after;
       life_.note("guarded reconcile");
     }
     if (undoes || undoes_unlisted) {
       undone_until_us_ = std::max(undone_until_us_, time_us_);
     }
-    seq_ = last;
-    time_us_ = cursor.time_us.value_or(0);
+    if (has_committed) {
+      last_row_ = now_.rows.contains(last) ? now_.rows.at(last) : ArchiveRow{last, 0, {}, {}, {}};
+      time_us_ = cursor.time_us.value_or(0);
+      read_us_ = std::max(read_us_, time_us_);
+    }
     const std::size_t gaps = run("select 1 from varve_gaps").size();
     for (Table& table : tables_) {
       const bool existed = std::exchange(table.exists, !columns_of(table.name).empty());
@@ -101,32 +110,9 @@ class LifeDatabase {
     return done;
   }
 
-  Printed reconcile(Printed::Command more) {
-    more.emplace_back("--reconcile");
-    if (!tables_[0].exists || life_.one_in(2)) {
-      return follow(more);
-    }
-    const TableValues before = values(tables_[0]);
-    Printed::Command dry = more;
-    dry.emplace_back("--dry-run");
-    const Printed foretold = call(dry);
-    VARVE_RULE(model, values(tables_[0]) == before, "a dry run wrote\n" + foretold.text());
-    const auto open = run("select uri from varve_unconfirmed");
-    const Printed done = follow(more);
-    const TableValues after = values(tables_[0]);
-    for (const auto& [uri, value] : before) {
-      VARVE_RULE(told_beforehand,
-                 foretold.out.contains('"' + uri + '"') == !after.contains(uri) ||
-                     std::ranges::count(open, uri) != 0,
-                 uri + '\n' + foretold.text() + '\n' + done.text());
-      if (!after.contains(uri)) {
-        life_.note("foretold removal");
-      }
-    }
-    return done;
-  }
+  Printed reconcile(Trust trust) { return follow(trust, true); }
 
-  void add_column(const Printed::Command& more) {
+  void add_column(Trust trust) {
     if (!tables_[0].exists) {
       return;
     }
@@ -135,7 +121,7 @@ class LifeDatabase {
       run("alter table posts drop column record");
     }
     has_column_ = fills_column_ = true;
-    const Printed done = follow(more);
+    const Printed done = follow(trust);
     fills_column_ = false;
     has_column_ = std::ranges::count(columns_of("posts"), "record") != 0 &&
                   run("select 1 from varve_columns where definition like ' %'").empty();
@@ -151,19 +137,13 @@ class LifeDatabase {
     }
   }
 
-  void add_table(const Printed::Command& more) {
+  void add_table(Trust trust) {
     run("drop view if exists active_profiles");
     run("drop table if exists profiles");
     tables_[1].exists = false;
     has_table_ = true;
-    follow(more);
+    follow(trust);
     has_table_ = tables_[1].exists;
-  }
-
-  // If the exporter has never run with that list, nothing on disk shows its gaps. A deletion in one
-  // then looks like the application's own, which a new column undoes.
-  void after_silent_loss_of(const std::string& gaps) {
-    has_unseen_gap_ = has_unseen_gap_ || gaps != seen_gaps_;
   }
 
   bool is_true() {
@@ -182,24 +162,28 @@ class LifeDatabase {
     bool exists = false;
   };
 
-  // The last row up to `guarded_seq` that the database has read. If a compaction has dropped the
-  // cursor's row, a restore can go unnoticed, and the newer rows under its seqs pass for read ones.
-  std::optional<std::uint64_t> last_kept_seq(std::uint64_t guarded_seq, const Printed& done) {
-    const bool misses_restore =
-        !now_.rows.contains(seq_) && !done.says("went back") && !done.says("not the store");
-    std::optional<std::uint64_t> kept;
-    for (const auto& [seq, row] : now_.rows) {
-      if (seq <= guarded_seq && row.time_us <= time_us_) {
-        kept = seq;
-      } else if (seq <= std::min(guarded_seq, seq_) && misses_restore) {
-        kept = seq;
-        for (Table& table : tables_) {
-          table.kept.expect_stale_until(row.time_us, "unnoticed restore");
-        }
-      }
+  // The cursor's row, or else the last one of a time that the database has read. A repair or a
+  // restore can give the events other seqs.
+  std::uint64_t last_read_seq() const {
+    std::uint64_t seq = last_row_.seq;
+    if (now_.rows.contains(seq) && now_.rows.at(seq).identity() == last_row_.identity()) {
+      return seq;
     }
-    return kept;
+    for (const auto& [own, row] : now_.rows) {
+      seq = row.time_us <= read_us_ ? std::max(seq, own) : seq;
+    }
+    return seq;
   }
+
+  std::optional<std::int64_t> complete_us() override {
+    return now_.is_current ? std::optional(now_.truth.events.back().time_us) : std::nullopt;
+  }
+  std::uint64_t history_seq() override { return UINT64_MAX; }  // no application deletes rows
+  void lacks(const std::vector<database::MissedTime>&, bool) override {}
+  std::optional<database::FetchedTimes> fetched() override { return std::nullopt; }
+  void add(Finding finding) override { say(finding.message); }
+  void warn(const std::string& text) override { say("warning: " + text); }
+  void say(const std::string& text) override { said_ += text + '\n'; }
 
   database::Database::Texts run(const std::string& text) {
     return must(sql_->run(text), text.c_str());
@@ -215,24 +199,29 @@ class LifeDatabase {
     }
     return found;
   }
-  Printed call(const Printed::Command& more) {
-    Printed::Command words{"export",
-                           k_life_archive,
-                           "--follow",
-                           "--idle-exit=0",
-                           "--resync-wait=0",
-                           "--table=posts",
-                           has_column_ ? "--columns=*,posts.record" : "--columns=*"};
+  // The exit code is 0 or 2.
+  Printed call(Trust trust, bool reconciles, database::DatabaseCounters& counters) {
+    options_.trust = trust;
+    options_.reconcile = reconciles;
+    options_.choice.tables = {"posts"};
     if (has_table_) {
-      words.emplace_back("--table=profiles");
+      options_.choice.tables.emplace_back("profiles");
     }
-    words.insert(words.end(), target_.begin(), target_.end());
-    words.insert(words.end(), more.begin(), more.end());
-    Printed done = life_.varve(words);
-    life_.tell(std::format("{} -> {}", base::join(more, " "), done.exit_code));
-    VARVE_RULE(model,
-               done.exit_code == 0 || done.exit_code == 66 || done.exit_code == 2 ||
-                   life_.during("damage"),
+    options_.choice.columns = {"*"};
+    if (has_column_) {
+      options_.choice.columns.emplace_back("posts.record");
+    }
+    Result<void> kept;
+    try {
+      const base::InterruptScope scope([&] { return counters.retries != 0; });
+      kept = database::keep_database(jss::format(), life_.disk, options_, *this, counters);
+    } catch (const base::Interrupted&) {
+      kept = fail(ErrorCode::locked, "retry", "the exporter waits");
+    }
+    say(kept ? "" : kept.error().text());
+    Printed done{{"feed"}, kept ? 0 : 2, {}, std::exchange(said_, {})};
+    life_.tell(std::format("trust {} -> {}", std::to_underlying(trust), done.exit_code));
+    VARVE_RULE(model, kept || kept.error().code == ErrorCode::damaged || life_.during("damage"),
                done.text());
     return done;
   }
@@ -241,7 +230,8 @@ class LifeDatabase {
   ProductLife& life_;
   ScratchDirectory scratch_;
   std::unique_ptr<database::Database> sql_;
-  Printed::Command target_;
+  database::DatabaseOptions options_;
+  std::string said_;
   std::array<Table, 3> tables_{
       Table{"posts", "uri || ' ' || text", {"posts", now_.truth, k_life_posts}},
       Table{"profiles", "uri || ' ' || display_name", {"profiles", now_.truth, k_life_profiles}},
@@ -251,10 +241,9 @@ class LifeDatabase {
   bool has_column_ = false;
   bool fills_column_ = false;
   bool has_table_ = false;
-  bool has_unseen_gap_ = false;
-  std::string seen_gaps_;  // the archive's list during the last finished run
-  std::uint64_t seq_ = 0;  // of the cursor
-  std::int64_t time_us_ = 0;
+  ArchiveRow last_row_;               // of the cursor; only its seq if the archive lacked it
+  std::int64_t time_us_ = 0;          // of the cursor
+  std::int64_t read_us_ = 0;          // the latest that the cursor has had
   std::int64_t undone_until_us_ = 0;  // a reconcile has announced that
 };
 

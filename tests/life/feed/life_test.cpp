@@ -241,7 +241,6 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
       tell('[' + text + ']');
     }
   }
-  void would_remove(const std::string&, const std::string&) override {}
 
   void ask_for_history() {
     pass(40 + below(20), 10 * k_minute_ns);

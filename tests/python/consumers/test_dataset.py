@@ -20,6 +20,7 @@ from archives import ARCHIVE, EVENTS, ArchiveTest
 from polars.testing import assert_frame_equal
 
 ROWS = list(varve.open(ARCHIVE).log())
+EARLIER = pathlib.Path(__file__).resolve().parents[2] / "earlier/feed"
 
 
 def day(row):
@@ -143,16 +144,22 @@ class Dataset(ArchiveTest):
         self.assertEqual(self.column(), list(range(1, 8)))
         self.assertIn("without --until", self.export(store, "--until", "@99", code=64))
 
+    def continue_earlier_dataset(self):
+        store = self.scratch / "store"
+        varve.create(store, "jss")
+        subprocess.run(["varve", "append", store], input=(EARLIER / "events.jsonl").read_bytes(),
+                       capture_output=True, check=True)
+        self.export(store, "--columns", "seq,kind,collection", by="collection")
+        self.assertEqual(self.column(), list(range(1, 14)))
+
     def test_until_moves_on_a_dataset_of_the_first_release(self):
-        until = day(ROWS[1000]) + datetime.timedelta(days=1)
-        self.export(ARCHIVE, "--null-partitions", "--until", str(until))
+        shutil.copytree(EARLIER / "dataset", self.lake)
         next(self.lake.glob("_varve.until.*")).unlink()
-        last = ROWS[self.column()[-1] - 1]
+        last = json.loads((EARLIER / "events.jsonl").read_text().splitlines()[5])
         marker = next(self.lake.glob("_varve.[0-9]*"))
         start = marker.name.split(".")[:4]  # that release had the last row instead of a cursor
         marker.rename(self.lake / ".".join([*start, f"{last['seq']}.{last['witnessed_at']}.0"]))
-        self.export(ARCHIVE)
-        self.assertEqual(self.column(), list(range(1, EVENTS + 1)))
+        self.continue_earlier_dataset()
 
     def append(self, store, *events):
         if not store.exists():
@@ -279,10 +286,9 @@ class Dataset(ArchiveTest):
         self.assertEqual(self.column(), [1, 2])
 
     def test_a_dataset_with_null_partitions_continues_as_it_is(self):
-        self.export(ARCHIVE, "--seq", "..1000", "--null-partitions")
-        self.export(ARCHIVE)
-        nulls = polars.scan_parquet(self.lake).collect()["collection"].null_count()
-        self.assertEqual(nulls, sum(not row["collection"] for row in ROWS))
+        shutil.copytree(EARLIER / "dataset", self.lake)
+        self.continue_earlier_dataset()
+        self.assertEqual(polars.scan_parquet(self.lake).collect()["collection"].null_count(), 2)
 
     def test_a_killed_run_is_completed_without_duplicates(self):
         command = ["varve", "export", ARCHIVE, "--partition-by", "day,collection", "--batch", "1"]

@@ -15,7 +15,6 @@
 #include "store/change_feed.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/printable_lines.hpp"
-#include "verbs/export/export_follow.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/read/scan_verb.hpp"
 #include "verbs/read/table_choice.hpp"
@@ -65,7 +64,6 @@ Result<exports::ExportOptions> export_options(const Session& session) {
                                  .bom = session.has("bom"),
                                  .partition_by = given("partition-by"),
                                  .apply_deletes = session.has("apply-deletes"),
-                                 .null_partitions = session.has("null-partitions"),
                                  .hidden_dir = arguments.value("hidden-dir"),
                                  .url = arguments.value("url"),
                                  .table = arguments.value("table"),
@@ -117,23 +115,6 @@ int conclude_export(Session& session, const exports::ExportOptions& options,
             : "an earlier run skipped damaged data, so the file may lack rows");
   }
   return exit_code(report.verdict);
-}
-
-Result<void> refuse_follow_options(const Arguments& arguments) {
-  for (const std::string& name :
-       split_words("containing dry-run idle-exit metrics prefix reconcile resync-wait "
-                   "trust-archive trust-database")) {
-    if (arguments.has(name)) {
-      if (lists_word("idle-exit resync-wait", name)) {
-        VARVE_TRY(parse_duration(name, arguments.value(name)));
-      }
-      return usage_error("--" + name + " needs --follow");
-    }
-  }
-  if (arguments.value("to") == "postgres") {
-    return usage_error("--to postgres needs --follow; add --idle-exit 0 to load once");
-  }
-  return {};
 }
 
 // Lines get their numbers from the view. A table needs the column, before the others.
@@ -204,8 +185,8 @@ Result<int> export_tables(Session& session, const std::string& path,
       options.to == "clickhouse" || (options.to.empty() && !options.partition_by) ||
       session.has("face") || session.has("source-table")) {
     return usage_error(
-        "several tables need --to FORM -o DIRECTORY, without --face or --source-table; for "
-        "one database, they need --follow --idle-exit 0");
+        "several tables need --to FORM -o DIRECTORY, without --face or --source-table; "
+        "`varve feed` keeps them in one database");
   }
   VARVE_ASSIGN(const std::string form, exports::export_form(options));
   if (options.resume && !options.partition_by) {
@@ -254,10 +235,6 @@ Result<int> export_tables(Session& session, const std::string& path,
 }
 
 Result<int> export_store(Session& session, const std::string& path) {
-  if (session.has("follow")) {
-    return follow_into_database(session, path);
-  }
-  VARVE_TRY(refuse_follow_options(session.arguments()));
   VARVE_ASSIGN(exports::ExportOptions options, export_options(session));
   if (session.arguments().values("table").size() > 1 ||
       model::is_table_pattern(session.arguments().value("table"))) {
@@ -291,7 +268,7 @@ const Registration k_export({
     .group = Group::read,
     .order = 8,
     .summary = "write the log or the state for other programs: JSON Lines, CSV, SQLite, Arrow, "
-               "Parquet, ClickHouse, PostgreSQL",
+               "Parquet, ClickHouse",
     .description =
         "Writes the rows that pass the filters as `jsonl` (the lines of `cat` and `state`), `csv` "
         "(RFC 4180), a `sqlite` database, `arrow` (Arrow's IPC stream), `feather` (Arrow's IPC "
@@ -299,9 +276,7 @@ const Registration k_export({
         "--to, the ending of the output file selects the form. With -o the file appears only when "
         "it is complete and durable; without -o the rows go to stdout (`sqlite` needs a file). "
         "--partition-by writes a directory of Parquet files; repeating the command adds the new "
-        "rows.\n\n"
-        "--follow keeps tables of a SQLite or PostgreSQL database current with a jss archive, "
-        "until it is stopped. It stops before damage or a gap (docs/reference/superseded.md).\n\n"
+        "rows. To keep a SQLite or PostgreSQL database current, use `varve feed`.\n\n"
         "Damage does not stop an export of the log: every intact row is written, each gap is "
         "reported on stderr, and the exit code is 2. The state, and a live table such as `posts`, "
         "then need --partial. A dataset, a ClickHouse load and --resume stop before a "
@@ -320,12 +295,11 @@ const Registration k_export({
          {"export jobs/ --to csv --face state", "one line per job"}},
     .options =
         {{"to", "FORM", "what to write (default: by the ending of FILE)", 0, false,
-          "arrow clickhouse csv feather jsonl parquet postgres sqlite"},
+          "arrow clickhouse csv feather jsonl parquet sqlite"},
          {"output", "FILE", "the new file (default and -: stdout)", 'o'},
          {"force", "", "replace a file, rebuild a dataset, or load over other rows of a table"},
          {"resume", "", "all but clickhouse: keep an interrupted export and continue it"},
-         {"allow-gap", "",
-          "dataset, clickhouse, --resume, --follow: record missing rows and continue"},
+         {"allow-gap", "", "dataset, clickhouse, --resume: record missing rows and continue"},
          {"face", "NAME", "the log (default) or the state", 0, false, "log state"},
          {"columns", "A,B...", "all but jsonl: only these columns, in this order"},
          {"spreadsheet", "", "csv: put ' before text that would be run as a formula"},
@@ -339,27 +313,11 @@ const Registration k_export({
          {"hidden-dir", "DIR",
           "dataset with --apply-deletes --active-only: keep the records of hidden accounts here "
           "(default: the dataset's path plus .hidden)"},
-         {"null-partitions", "",
-          "new dataset: an empty partition value is null, not _none; pandas cannot read that"},
-         {"url", "URL", "clickhouse: http://HOST:PORT of the server; postgres: as for psql"},
+         {"url", "URL", "clickhouse: http://HOST:PORT of the server"},
          {"table", "TABLE",
           "a typed table such as posts, or several into the directory -o; clickhouse: the "
           "destination, [DATABASE.]TABLE",
           0, true},
-         {"follow", "", "sqlite, postgres: keep each --table current in an application's database"},
-         {"idle-exit", "DURATION", "--follow: exit after this long without a new record"},
-         {"reconcile", "", "--follow: first make the tables agree with the archive"},
-         {"trust-archive", "",
-          "--follow: load even if the archive lost changes that the database has"},
-         {"trust-database", "",
-          "--follow: when loading, keep the changes that the archive has lost"},
-         {"dry-run", "", "--reconcile: list the rows that it would remove, and change nothing"},
-         {"containing", "TEXT", "--follow: keep only rows whose text has this, ignoring case", 0,
-          true},
-         {"prefix", "TEXT", "--follow: put this before the name of every table and view"},
-         {"resync-wait", "DURATION",
-          "--follow: a resync has ended after this long without a record (default 5m)"},
-         {"metrics", "ADDR:PORT", "--follow: serve Prometheus metrics at /metrics, and /healthz"},
          {"source-table", "TABLE", "a typed table such as posts, also for clickhouse"},
          {"create", "", "clickhouse: create the table if it does not exist"},
          {"key", "A,B...", "clickhouse: the columns that identify a row (default seq)"},

@@ -16,10 +16,11 @@
 #include "record/record_world.hpp"
 #include "remote/remote_view.hpp"
 #include "terminal/numbers.hpp"
-#include "verbs/export/export_follow.hpp"
+#include "verbs/network/database_status.hpp"
 #include "verbs/network/record_options.hpp"
 #include "verbs/network/record_status.hpp"
 #include "verbs/read/scan_verb.hpp"
+#include "verbs/read/table_choice.hpp"
 #include "verbs/service/record_service.hpp"
 
 namespace varve::cli {
@@ -44,7 +45,6 @@ class FeedStatus final : public database::DatabaseObserver, private RecordStatus
   }
   void warn(const std::string& text) override { say("warning: " + text); }
   void say(const std::string& text) override { status_.say(text); }
-  void would_remove(const std::string&, const std::string&) override {}  // it has no dry run
 
  private:
   static constexpr std::size_t k_max_printed_findings = 10'000;
@@ -93,6 +93,24 @@ class FeedStatus final : public database::DatabaseObserver, private RecordStatus
   RecordStatus status_;  // last, because its server calls the others
 };
 
+// The options that say what the tables contain.
+Result<database::DatabaseOptions> table_options(const Arguments& arguments) {
+  database::DatabaseOptions options;
+  options.choice = table_choice(arguments);
+  options.prefix = arguments.value("prefix");
+  options.reconcile = arguments.has("reconcile");
+  options.counts_lists = arguments.has("metrics");
+  options.trust = arguments.has("trust-archive")    ? database::Trust::archive
+                  : arguments.has("trust-database") ? database::Trust::database
+                                                    : database::Trust::neither;
+  if (arguments.has("trust-archive") && arguments.has("trust-database")) {
+    return usage_error("pass either --trust-archive or --trust-database");
+  }
+  options.containing = arguments.values("containing");
+  VARVE_TRY(arguments.read("resync-wait", parse_duration, options.resync_wait));
+  return options;
+}
+
 Result<void> read_destination(const Session& session, feed::FeedOptions& options) {
   const std::string output = session.arguments().value("output");
   const bool is_postgres = output.starts_with("postgresql://") || output.starts_with("postgres://");
@@ -139,16 +157,12 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
   feed::FeedOptions options;
   options.urls = session.arguments().operands;
   VARVE_ASSIGN(options.record, record_options(session));
-  options.record.compress = true;
   options.accepts_gaps = session.has("accept-gaps");
   if (options.accepts_gaps && !options.record.catch_up) {
     return usage_error(
         "--accept-gaps needs --catch-up, because a service would hide all later gaps");
   }
   options.is_app = session.has("app");
-  if (options.is_app && session.has("lexicon")) {
-    return usage_error("pass either --app or --lexicon; both may be repeated");
-  }
   if (options.record.history || options.is_app) {
     VARVE_ASSIGN(options.record.accounts, account_options(session));
     options.record.accounts->handle_resolver = session.arguments().value("handle-resolver");
@@ -268,7 +282,7 @@ std::vector<Option> options_of_feed() {
        true},
       {"table", "TABLE",
        "a table such as posts, its NSID, NAME=NSID, or a pattern such as org.example.* (default: "
-       "*, the tables of --app or --lexicon)",
+       "*, the tables of --app)",
        0, true},
       {"columns", "A,B...", "the tables' columns; * stands for the default ones"},
       {"containing", "TEXT", "keep only rows whose text has this, ignoring case", 0, true},
@@ -320,8 +334,7 @@ const Registration k_feed({
     .summary = "keep a SQLite or PostgreSQL database current from Jetstream servers",
     .description =
         "Records the events that the tables need into an archive, and applies them to the "
-        "database, until SIGINT or SIGTERM. It does the work of `record` and `export --follow` in "
-        "one process, and each run continues where the last one stopped.\n\n"
+        "database, until SIGINT or SIGTERM. Each run continues where the last one stopped.\n\n"
         "After a crash, damage or an outage, it repairs the archive and fetches the missing time "
         "again, with --history also from the accounts' own servers. What no server has stays "
         "listed in the table varve_gaps. The archive stores its "

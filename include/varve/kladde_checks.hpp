@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Compile-time warnings about types of which a kladde document would lose a part. The namespace
+// Compile-time errors for types of which a kladde document would lose a part. The namespace
 // `detail` is not a stable interface.
 #pragma once
 
@@ -19,12 +19,13 @@
 #include "varve/cxx23.hpp"
 #include "varve/kladde_declare.hpp"
 
-// Compilers hide warnings in system headers, which installed headers usually are. The line marker
+// Compilers ignore -Wswitch in system headers, which installed headers usually are. The line marker
 // makes the rest of this file an ordinary header, and the pragma allows that under -Wpedantic.
 #pragma GCC system_header
 # 26 __FILE__
 
-// Turns off the warnings about one type, comparator or equality. Write it outside any namespace:
+// Accepts one type, comparator or equality that these checks refuse. It does not change the bytes
+// that a document stores. Write it outside any namespace:
 //
 //   VARVE_KLADDE_ALLOW(shop::ShortestFirst)
 #define VARVE_KLADDE_ALLOW(...) \
@@ -32,14 +33,16 @@
   inline constexpr bool varve::kladde::detail::is_allowed<__VA_ARGS__> = true;
 
 // The part of VARVE_KLADDE_ENUM that makes the compiler name a forgotten enumerator. It is a switch
-// in a generic lambda, so that only Codec::describe() has it checked.
+// in a generic lambda, so that only Codec::describe() has it checked. The error's text is the
+// compiler's, but it quotes the function's name, which therefore gives the advice.
 // clang-format off
 #define VARVE_KLADDE_SWITCH(Name, ...)                                                   \
   _Pragma("GCC diagnostic push")                                                         \
-  _Pragma("GCC diagnostic warning \"-Wswitch\"")                                         \
-  _Pragma("GCC diagnostic warning \"-Wswitch-enum\"")                                    \
+  _Pragma("GCC diagnostic error \"-Wswitch\"")                                           \
+  _Pragma("GCC diagnostic error \"-Wswitch-enum\"")                                      \
   _Pragma("GCC diagnostic ignored \"-Wswitch-default\"")                                 \
-  [[maybe_unused]] constexpr auto kladde_every_enumerator_must_be_listed(Name) {         \
+  [[maybe_unused]] constexpr auto                                                        \
+  kladde_list_every_enumerator_or_write_VARVE_KLADDE_ALLOW(Name) {                       \
     return [](auto kladde_value) {                                                       \
       using enum Name;                                                                   \
       switch (kladde_value) { VARVE_SCAN_256(VARVE_KLADDE_CASES(__VA_ARGS__)); }         \
@@ -199,65 +202,54 @@ concept ComparesBytes =
     is_allowed<Compare> || StandardComparison<Compare, K> ||
     (std::same_as<K, std::string> && StandardComparison<Compare, std::string_view>);
 
-// Newer versions of g++ report one deprecated call per line, and so only the first type of a kind.
-#if __GNUC__ >= 15
-#define VARVE_KLADDE_WARNING(text) nodiscard(text)
-#else
-#define VARVE_KLADDE_WARNING(text) deprecated(text)
-#endif
+// Each error is in a function of its own, so that the compiler names the type to allow.
 
 template <class T>
-[[VARVE_KLADDE_WARNING(
-    "a kladde document stores only the base class of this struct, and loses its other members. "
-    "Declare it with VARVE_KLADDE_CHECKED_STRUCT, list the inherited members too, and open "
-    "existing files with open_evolving; or accept the loss with VARVE_KLADDE_ALLOW(type)")]]
-bool undeclared_derived_struct() {
-  return true;
+void undeclared_derived_struct() {
+  static_assert(
+      false,
+      "a kladde document stores only the base class of this struct, and loses its other members. "
+      "Declare it with VARVE_KLADDE_CHECKED_STRUCT, list the inherited members too, and open "
+      "existing files with open_evolving; or accept the loss with VARVE_KLADDE_ALLOW(type)");
 }
 template <class T>
-[[VARVE_KLADDE_WARNING(
-    "a kladde document loses a member of this struct that VARVE_KLADDE_CHECKED_STRUCT does not "
-    "list. List it, and open existing files with open_evolving; or accept the loss with "
-    "VARVE_KLADDE_STRUCT or VARVE_KLADDE_ALLOW(type)")]]
-bool unlisted_member() {
-  return true;
+void unlisted_member() {
+  static_assert(
+      false,
+      "a kladde document loses a member of this struct that VARVE_KLADDE_CHECKED_STRUCT does not "
+      "list. List it, and open existing files with open_evolving; or accept the loss with "
+      "VARVE_KLADDE_STRUCT or VARVE_KLADDE_ALLOW(type)");
 }
 template <class T>
-[[VARVE_KLADDE_WARNING(
-    "a kladde document loses a member of this struct that VARVE_KLADDE_DECLARE does not list. List "
-    "it, and open existing files with open_evolving; or accept the loss with "
-    "VARVE_KLADDE_ALLOW(type)")]]
-bool undeclared_member() {
-  return true;
+void undeclared_member() {
+  static_assert(false,
+                "a kladde document loses a member of this struct that VARVE_KLADDE_DECLARE does "
+                "not list. List it, and open existing files with open_evolving; or accept the loss "
+                "with VARVE_KLADDE_ALLOW(type)");
 }
 template <class T>
-[[VARVE_KLADDE_WARNING(
-    "a kladde document stores only the elements of this container, and loses its other members. "
-    "Write a struct that has a standard container as a member; or accept the loss with "
-    "VARVE_KLADDE_ALLOW(type)")]]
-bool container_with_members() {
-  return true;
+void container_with_members() {
+  static_assert(
+      false,
+      "a kladde document stores only the elements of this container, and loses its other members. "
+      "Write a struct that has a standard container as a member; or accept the loss with "
+      "VARVE_KLADDE_ALLOW(type)");
 }
 template <class T>
-[[VARVE_KLADDE_WARNING(
-    "a kladde document compares keys byte by byte, and ignores this comparator or equality. Use "
-    "the standard one and normalise the keys; or, if it has no state and never takes different "
-    "keys for equal, write VARVE_KLADDE_ALLOW(type)")]]
-bool own_key_comparison() {
-  return true;
+void own_key_comparison() {
+  static_assert(
+      false,
+      "a kladde document compares keys byte by byte, and ignores this comparator or equality. Use "
+      "the standard one and normalise the keys; or, if it has no state and never takes different "
+      "keys for equal, write VARVE_KLADDE_ALLOW(type)");
 }
 template <class T>
-[[VARVE_KLADDE_WARNING(
-    "a kladde document reaches one value per key, and put() replaces it, in this multimap. Write a "
-    "std::map of std::vector; or, if no key repeats, VARVE_KLADDE_ALLOW(type)")]]
-bool repeated_keys() {
-  return true;
+void repeated_keys() {
+  static_assert(false,
+                "a kladde document reaches one value per key, and put() replaces it, in this "
+                "multimap. Write a std::map of std::vector; or, if no key repeats, "
+                "VARVE_KLADDE_ALLOW(type)");
 }
-#undef VARVE_KLADDE_WARNING
-
-// They stay warnings under -Werror, because these types compiled in earlier releases.
-#pragma GCC diagnostic warning "-Wdeprecated-declarations"
-#pragma GCC diagnostic warning "-Wunused-result"
 
 template <class T>
 void check_struct() {
@@ -280,8 +272,9 @@ void check_struct() {
 
 template <class T>
 void check_enum() {
-  if constexpr (!is_allowed<T> && requires { kladde_every_enumerator_must_be_listed(T{}); }) {
-    kladde_every_enumerator_must_be_listed(T{})(T{});
+  if constexpr (!is_allowed<T> &&
+                requires { kladde_list_every_enumerator_or_write_VARVE_KLADDE_ALLOW(T{}); }) {
+    kladde_list_every_enumerator_or_write_VARVE_KLADDE_ALLOW(T{})(T{});
   }
 }
 

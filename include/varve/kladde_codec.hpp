@@ -52,8 +52,9 @@
 //   enum class Color : std::uint8_t { red, green };
 //   VARVE_KLADDE_ENUM(Color, red, green)
 //
-// The enum's size and the names and values that are listed determine the file's fingerprint. The
-// compiler warns about an enumerator that is not listed, and storing it fails.
+// The enum's size and the names and values that are listed determine the file's fingerprint. It
+// does not compile unless it lists every enumerator. With VARVE_KLADDE_ALLOW, storing one that is
+// not listed fails instead.
 #define VARVE_KLADDE_ENUM(Name, ...)                                           \
   VARVE_KLADDE_SWITCH(Name, __VA_ARGS__)                                       \
   [[maybe_unused]] constexpr auto kladde_enumerators(Name) {                   \

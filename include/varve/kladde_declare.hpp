@@ -18,8 +18,8 @@
 //
 //   VARVE_KLADDE_DECLARE(glm::vec3, x, y, z)
 //
-// The compiler warns if it can tell that a member is not listed. A type whose name has a comma
-// needs an alias.
+// It does not compile if the compiler can tell that a member is not listed. A type whose name has a
+// comma needs an alias.
 #define VARVE_KLADDE_DECLARE(Name, ...)                                                      \
   [[maybe_unused]] constexpr auto kladde_declaration(::varve::kladde::detail::About<Name>) { \
     return std::tuple(                                                                       \

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""A type that a document would store incompletely draws one warning, and no other type does.
+"""A type that a document would store incompletely is an error, and no other type draws a warning.
 
-The warnings must appear for installed headers too, and must not stop a build with -Werror.
+Each error names the type and VARVE_KLADDE_ALLOW, without -Werror and for installed headers too.
 Without VARVE_TEST_FULL=1, only installed headers are tried.
 
-Usage: compile_warnings.py COMPILER INCLUDE_DIRECTORY
+Usage: compile_lossy_types.py COMPILER INCLUDE_DIRECTORY
 """
 
 import os
@@ -164,30 +164,43 @@ EXPECTED = {
     "repeated_keys": ["std::multimap", "std::unordered_multimap"],
     "switch": ["refunded"],
 }
-# The function and its type, as g++ and clang print them.
+# The function that has the assertion, and its type, as g++ and clang print them.
 NAMED = re.compile(
-    r"(?P<kind>\w+)(?:\(\) \[with T = |<)(?P<name>[\w:]+)"
-    r".*(?: is deprecated|nodiscard.): .*VARVE_KLADDE_ALLOW"
+    r"instantiation of .*?detail::(?P<kind>\w+)(?:\(\) \[with T = |<)(?P<name>[\w:]+)"
 )
-FORGOTTEN = re.compile(r"enumeration value .(?P<name>\w+). not handled in (?P<kind>switch)")
+ADVICE = re.compile(r"error: static assertion failed.*VARVE_KLADDE_ALLOW\(type\)")
+FORGOTTEN = re.compile(r"error: enumeration value .(?P<name>\w+). not handled in (?P<kind>switch)")
 FLAGS = (
     "-std=c++23 -fsyntax-only -fno-exceptions -fno-rtti "
-    "-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror"
+    "-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion"
 )
+
+
+def refused_types(said: str) -> dict[str, list[str]]:
+    found: dict[str, list[str]] = {}
+    for match in [*NAMED.finditer(said), *FORGOTTEN.finditer(said)]:
+        kind, name = match.group("kind", "name")
+        if kind in EXPECTED:
+            found[kind] = sorted([*found.get(kind, []), name])
+    return found
 
 
 def main() -> None:
     compiler, include = sys.argv[1:]
+    no_limit = "-ferror-limit=0" if "clang" in os.path.basename(compiler) else "-fmax-errors=0"
+    errors = sum(len(names) for names in EXPECTED.values())
     for option in ("-I", "-isystem") if FULL else ("-isystem",):
-        command = [compiler, *FLAGS.split(), "-Wno-sign-conversion", option, include, "-xc++", "-"]
+        command = [compiler, *FLAGS.split(), no_limit, option, include, "-xc++", "-"]
         done = subprocess.run(command, input=PROGRAM, capture_output=True, text=True, check=False)
-        found: dict[str, list[str]] = {}
-        for warning in re.findall("warning: (.*)", done.stderr):
-            match = NAMED.search(warning) or FORGOTTEN.search(warning)
-            kind, name = match.group("kind", "name") if match else ("other", warning)
-            found[kind] = sorted([*found.get(kind, []), name])
-        if done.returncode != 0 or found != EXPECTED:
-            sys.exit(f"{done.stderr}\nwith {option}, exit {done.returncode} and these: {found}")
+        said = done.stderr
+        checks = {
+            "the types": refused_types(said) == EXPECTED,
+            "one error each": said.count("error: ") == errors and "warning: " not in said,
+            "the advice": len(ADVICE.findall(said)) == errors - len(EXPECTED["switch"]),
+            "the advice for an enum": "list_every_enumerator_or_write_VARVE_KLADDE_ALLOW" in said,
+        }
+        if wrong := [name for name, passed in checks.items() if not passed]:
+            sys.exit(f"{said}\nwith {option}, wrong: {wrong}; refused: {refused_types(said)}")
 
 
 if __name__ == "__main__":

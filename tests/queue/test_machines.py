@@ -109,7 +109,7 @@ class Machines(Application):
         return machine
 
     def start_server(self, *options):
-        self.server = self.serve("--fair-queues", "--isolate-crashes", "--drain=100ms", *options)
+        self.server = self.serve("--drain=100ms", *options)
 
     def start_worker(self, machine):
         machine.worker = self.start(*machine.prefix, sys.executable, "-m", "varve.tasks", "shop",

@@ -254,6 +254,7 @@ class Survival(Restarted):
             self.job("add", "--worker", "cut")
             segment = max(self.directory.glob("jobs/epochs/e-*/segments/*.tay"))
             os.truncate(segment, segment.stat().st_size - 5)
+            pathlib.Path("jobs/.varve-end").unlink(missing_ok=True)  # as if it was never synced
 
         paused = self.worker()
         self.shop.work.enqueue("earlier", "", 0).result(PATIENCE_S)

@@ -216,6 +216,7 @@ class Tasks(Application):
         self.script("-c", "import shop; shop.echo.enqueue('cut')")
         (segment,) = self.directory.glob("jobs/epochs/*/segments/*.tay")
         os.truncate(segment, segment.stat().st_size - 9)
+        (self.directory / "jobs/.varve-end").unlink(missing_ok=True)  # as if it was never synced
         for base in 0, 30:  # the second time, the children inherit connections
             children = [multiprocessing.get_context("fork").Process(target=produce, args=[base + n])
                         for n in (10, 20)]

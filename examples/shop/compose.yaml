@@ -14,8 +14,7 @@ x-application: &application
 services:
   jobs:
     <<: *varve
-    command: >-
-      varve job serve /data/jobs --create --socket /data/jobs.sock --metrics 0.0.0.0:9481 --drain 0
+    command: varve job serve /data/jobs --create --socket /data/jobs.sock --metrics 0.0.0.0:9481
     stop_grace_period: 1m
     healthcheck:
       test: python -c "import urllib.request as u; u.urlopen('http://127.0.0.1:9481/healthz')"

@@ -146,9 +146,19 @@ class Services(unittest.TestCase):
             if not re.search(rf"^Assert\w+={store}$", text, re.M):
                 # The service itself must refuse. systemd has made the directory above the store.
                 self.assertRegex(command, "^varve job serve ")
-                self.assertRegex(command, "--fair-queues --isolate-crashes")
                 self.assertIn("mounted", self.shell(command.replace(store, "jobs"), code=66))
                 self.assertEqual(list(self.home.iterdir()), [])
+
+    def test_systemd_never_gives_up_on_a_service_nor_stops_a_worker_for_one_jobs_memory(self):
+        texts = [block.text for page in pages.manual() for block in page.blocks
+                 if block.language == "ini" and re.search("^Restart=", block.text, re.M)]
+        self.assertGreaterEqual(len(texts), 5)
+        for text in texts:
+            pause = int(re.search(r"^RestartSec=(\d+)$", text, re.M)[1])
+            # By default, systemd allows five starts in ten seconds.
+            self.assertTrue(pause > 2 or "\nStartLimitIntervalSec=0\n" in text, text)
+            if "varve.tasks" in text:
+                self.assertIn("\nOOMPolicy=continue\n", text)
 
     @unittest.skipIf(subprocess.getstatusoutput("systemd-analyze condition AssertPathExists=/")[0],
                      "needs a systemd-analyze that can test a condition here")

@@ -32,7 +32,7 @@ class KladdeMap {
 
  public:
   explicit KladdeMap(const std::string& path)
-      : file_(File::open_or_create(io::posix_file_system(), path)) {
+      : file_(File::open_evolving(io::posix_file_system(), path)) {
     must(file_.has_value(), "open");
     map_.emplace(file_->root());
   }
@@ -69,7 +69,7 @@ class KladdeQueue {
 
  public:
   explicit KladdeQueue(const std::string& path)
-      : file_(File::open_or_create(io::posix_file_system(), path).value()), queue_(file_.root()) {}
+      : file_(File::open_evolving(io::posix_file_system(), path).value()), queue_(file_.root()) {}
   template <class Body>
   void transact(bool, Body body) {
     const auto done = file_.transact([&] {

@@ -31,13 +31,12 @@ struct HeapDeleter {
   void operator()(Heap* heap) const;
 };
 using HeapPointer = std::unique_ptr<Heap, HeapDeleter>;
-// `if_missing` opens a file that exists, or that another process creates first.
-enum class Creation : std::uint8_t { exclusive, if_missing };
 Result<HeapPointer> create_heap(io::FileSystem& files, const std::string& path,
-                                const TypeTable& table, Encoder initial, Creation creation,
+                                const TypeTable& table, Encoder initial,
                                 const StoreOptions& options);
 Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
-                              const TypeTable& table, const StoreOptions& options);
+                              const TypeTable& table, const StoreOptions& options,
+                              std::uint32_t version = 1);
 // Reads the value at `root`, converts it, and passes the result to `store`.
 using StoreValue = std::function<Result<void>(Encoder)>;
 using Conversion = std::function<Result<void>(const Location& root, const StoreValue& store)>;
@@ -58,13 +57,6 @@ struct History {
 };
 Result<HeapPointer> open_evolving_heap(io::FileSystem& files, const std::string& path,
                                        const History& history, Encoder initial,
-                                       const StoreOptions& options);
-Result<HeapPointer> open_versioned_heap(io::FileSystem& files, const std::string& path,
-                                        const History& history, Encoder initial,
-                                        const StoreOptions& options);
-Result<HeapPointer> open_migrated_heap(io::FileSystem& files, const std::string& path,
-                                       const TypeTable& old, const TypeTable& table,
-                                       const Conversion& convert, const Conversion& identity,
                                        const StoreOptions& options);
 Result<void> close_heap(Heap& heap);
 Result<void> purge_heap(Heap& heap);
@@ -90,8 +82,7 @@ class Scope {
 
 }  // namespace detail
 
-// The versions of a document, for Document::open_evolving() or open_versioned(). T is the type of
-// the newest one.
+// The versions of a document, for Document::open_evolving(). T is the type of the newest one.
 //
 //   const auto versions = Migrations<ShopV1>().then<ShopV2>(to_cents).then<Shop>(drop_trial);
 template <class T>
@@ -129,42 +120,22 @@ class Migrations {
 template <class T>
 class Document {
  public:
-  // The file appears with its type and root, or not at all. EEXIST if the path exists.
-  static Result<Document> create(io::FileSystem& files, const std::string& path,
-                                 const T& initial = {}, const StoreOptions& options = {}) {
-    VARVE_ASSIGN(detail::HeapPointer heap,
-                 detail::create_heap(files, path, types(), detail::encoder_of(initial),
-                                     detail::Creation::exclusive, options));
-    return Document(std::move(heap));
-  }
-  // Fails without writing (ErrorCode::unsupported, reason "schema-mismatch") if the file has
-  // another type, and names the difference; ErrorCode::damaged if its value is invalid;
-  // ErrorCode::limit if it is larger than `options.max_memory_bytes`. With `options.read_only` it
-  // is a snapshot, and mutations fail. It ignores the file's version.
-  static Result<Document> open(io::FileSystem& files, const std::string& path,
-                               const StoreOptions& options = {}) {
-    VARVE_ASSIGN(detail::HeapPointer heap, detail::open_heap(files, path, types(), options));
-    return Document(std::move(heap));
-  }
-  // Of several processes that call it at once, one gets the file and the others ErrorCode::locked.
-  static Result<Document> open_or_create(io::FileSystem& files, const std::string& path,
-                                         const T& initial = {}, const StoreOptions& options = {}) {
-    VARVE_ASSIGN(detail::HeapPointer heap,
-                 detail::create_heap(files, path, types(), detail::encoder_of(initial),
-                                     detail::Creation::if_missing, options));
-    return Document(std::move(heap));
-  }
-  // As open_or_create(), but converts a file that an earlier declaration of T wrote. Fields,
-  // enumerators and alternatives are matched by name at any depth, and may be added or reordered. A
-  // new field takes its default member value. A number may be widened, a value made optional, and a
-  // container replaced by another of its kind. VARVE_KLADDE_RENAMED and VARVE_KLADDE_REMOVED
-  // declare what became of a field. Any other difference fails without writing
-  // (ErrorCode::unsupported, reason "schema-mismatch"), and so does a version above 1
-  // ("unknown-version").
+  // Opens the file, or creates it with `initial`. Of several processes that call it at once, one
+  // gets the file and the others ErrorCode::locked. Fails with ErrorCode::damaged if the value is
+  // invalid, and ErrorCode::limit if it is larger than `options.max_memory_bytes`. With
+  // `options.read_only` the file must exist, the document is a snapshot, and mutations fail.
   //
-  // The file is replaced atomically, as by migrate(). Unless a step runs or a field is removed, the
-  // earlier file stays as ".NAME.earlier", for rolling the program back. With `options.read_only`,
-  // the value is converted in memory instead, now and by each refresh().
+  // It converts a file that an earlier declaration of T wrote. Fields, enumerators and alternatives
+  // are matched by name at any depth, and may be added or reordered. A new field takes its default
+  // member value. A number may be widened, a value made optional, and a container replaced by
+  // another of its kind. VARVE_KLADDE_RENAMED and VARVE_KLADDE_REMOVED declare what became of a
+  // field. Any other difference fails without writing (ErrorCode::unsupported, reason
+  // "schema-mismatch"), and so does a version above 1 ("unknown-version").
+  //
+  // A conversion replaces the file atomically, and needs memory for both values and disk space for
+  // both files. Unless a step runs or a field is removed, the earlier file stays as
+  // ".NAME.earlier", for rolling the program back. With `options.read_only`, the value is converted
+  // in memory instead, now and by each refresh().
   static Result<Document> open_evolving(io::FileSystem& files, const std::string& path,
                                         const T& initial = {}, const StoreOptions& options = {}) {
     return open_evolving(files, path, Migrations<T>(), initial, options);
@@ -182,49 +153,26 @@ class Document {
                                             detail::encoder_of(initial), options));
     return Document(std::move(heap));
   }
-  // Creates the file at the newest version, or opens it and runs the steps that are due. Each step
-  // replaces value and version together, as migrate() replaces a value, so it takes effect once. A
-  // file without a version gets the one that has its layout. Fails with ErrorCode::unsupported and
-  // the reason "ambiguous-version" if several have it, "schema-mismatch" if none has, and
-  // "unknown-version" if the file's version is not listed.
-  static Result<Document> open_versioned(io::FileSystem& files, const std::string& path,
-                                         const Migrations<T>& versions, const T& initial = {},
-                                         const StoreOptions& options = {}) {
+  // For a file that must not exist: EEXIST if the path does. The file appears with its type and
+  // root, or not at all. It has no version.
+  static Result<Document> create(io::FileSystem& files, const std::string& path,
+                                 const T& initial = {}, const StoreOptions& options = {}) {
     VARVE_ASSIGN(detail::HeapPointer heap,
-                 detail::open_versioned_heap(files, path, versions.history_,
-                                             detail::encoder_of(initial), options));
+                 detail::create_heap(files, path, types(), detail::encoder_of(initial), options));
     return Document(std::move(heap));
   }
-  // Opens a file whose root is a T, or converts one whose root is an Old. `convert` takes the Old
-  // and returns a T or a Result<T>. The file is replaced atomically: after a crash it has the old
-  // value or the new one, and an error or an exception from `convert` leaves the old one. Needs
-  // memory for both values, and disk space for both files. It goes by layout, so prefer
-  // open_evolving(). It refuses a step that the file has passed ("schema-mismatch"). Between equal
-  // layouts it only renames types, and refuses a due step that changes the value
-  // ("ambiguous-version").
-  template <class Old, std::invocable<Old> Convert>
-  static Result<Document> migrate(io::FileSystem& files, const std::string& path, Convert convert,
-                                  const StoreOptions& options = {}) {
-    const auto step = detail::conversion_of<Old, T>(std::ref(convert));
-    VARVE_ASSIGN(
-        detail::HeapPointer heap,
-        detail::open_migrated_heap(files, path, Document<Old>::types(), types(), step,
-                                   detail::conversion_of<Old, Old>(std::identity()), options));
+  // For a file that must exist, and must not be converted. Fails as open_evolving() does, and also
+  // without writing (ErrorCode::unsupported) if the file has another type than T
+  // ("schema-mismatch") or another version than `version` ("unknown-version"). A file without a
+  // version opens only as version 1 ("ambiguous-version").
+  static Result<Document> open(io::FileSystem& files, const std::string& path,
+                               const StoreOptions& options = {}, std::uint32_t version = 1) {
+    VARVE_ASSIGN(detail::HeapPointer heap,
+                 detail::open_heap(files, path, types(), options, version));
     return Document(std::move(heap));
   }
 
   // The same calls for a file of the operating system.
-  static Result<Document> create(const std::string& path, const T& initial = {},
-                                 const StoreOptions& options = {}) {
-    return create(io::posix_file_system(), path, initial, options);
-  }
-  static Result<Document> open(const std::string& path, const StoreOptions& options = {}) {
-    return open(io::posix_file_system(), path, options);
-  }
-  static Result<Document> open_or_create(const std::string& path, const T& initial = {},
-                                         const StoreOptions& options = {}) {
-    return open_or_create(io::posix_file_system(), path, initial, options);
-  }
   static Result<Document> open_evolving(const std::string& path, const T& initial = {},
                                         const StoreOptions& options = {}) {
     return open_evolving(io::posix_file_system(), path, initial, options);
@@ -234,14 +182,13 @@ class Document {
                                         const T& initial = {}, const StoreOptions& options = {}) {
     return open_evolving(io::posix_file_system(), path, versions, initial, options);
   }
-  static Result<Document> open_versioned(const std::string& path, const Migrations<T>& versions,
-                                         const T& initial = {}, const StoreOptions& options = {}) {
-    return open_versioned(io::posix_file_system(), path, versions, initial, options);
+  static Result<Document> create(const std::string& path, const T& initial = {},
+                                 const StoreOptions& options = {}) {
+    return create(io::posix_file_system(), path, initial, options);
   }
-  template <class Old, std::invocable<Old> Convert>
-  static Result<Document> migrate(const std::string& path, Convert convert,
-                                  const StoreOptions& options = {}) {
-    return migrate<Old>(io::posix_file_system(), path, std::move(convert), options);
+  static Result<Document> open(const std::string& path, const StoreOptions& options = {},
+                               std::uint32_t version = 1) {
+    return open(io::posix_file_system(), path, options, version);
   }
 
   // The descriptor table that the file stores.

@@ -173,7 +173,7 @@ TEST(PurgeAndBackup, APurgeAtAnyMomentOfARunIsNoLoss) {
 TEST(PurgeAndBackup, ABackupDuringAPurgeIsNotOfAnotherStore) {
   const ScratchDirectory scratch;
   const std::string path = scratch.path() / "book";
-  auto book = done(WrittenStore::Book::open_or_create(path));
+  auto book = done(WrittenStore::Book::open_evolving(path));
   done(book.root().put("secret", "value"));
   done(book.flush());
   const auto back_up = [&] {

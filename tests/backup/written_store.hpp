@@ -37,7 +37,7 @@ class WrittenStore {
       options.segment_bytes = segment_bytes_;
       log = done(arena::Journal::open_or_create(disk, k_path, options));
     } else if (format.name() == "kladde") {
-      book.emplace(done(Book::open_or_create(disk, k_path)));
+      book.emplace(done(Book::open_evolving(disk, k_path)));
     } else {
       if (!exists(k_path)) {
         WriteRequest init = request;

@@ -18,7 +18,7 @@ struct Base { int inherited; };
 struct Shape { virtual ~Shape() = default; VARVE_KLADDE_STRUCT(Shape) };
 struct State %s VARVE_KLADDE_CHECKED_STRUCT(State, a) };
 int main() {
-  auto file = varve::kladde::Document<State>::open_or_create(varve::io::posix_file_system(), "f");
+  auto file = varve::kladde::Document<State>::open_evolving(varve::io::posix_file_system(), "f");
   return file->root().field(&State::a).get().has_value();
 }
 """

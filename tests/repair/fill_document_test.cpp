@@ -84,8 +84,15 @@ class FillOfEntries : public ::testing::Test {
     }
   }
 
+  // A new file has no version until store_first_version().
+  kladde::Document<Larder> open_larder() {
+    using File = kladde::Document<Larder>;
+    return done(disk.identity_of(k_path) ? File::open(disk, k_path, {}, version)
+                                         : File::create(disk, k_path));
+  }
+
   void run_program(int changes) {
-    auto document = done(kladde::Document<Larder>::open_or_create(disk, k_path));
+    auto document = open_larder();
     for (int i = 0; i < changes; ++i) {
       change(document);
     }
@@ -107,11 +114,13 @@ class FillOfEntries : public ::testing::Test {
       return value;
     });
     done(done(kladde::Document<Larder>::open_evolving(disk, path, versions)).close());
+    version = 2;
     return runs;
   }
 
   Larder value_at(const std::string& path) {
-    return done(done(kladde::Document<Larder>::open(disk, path, {.read_only = true})).root().get());
+    auto document = done(kladde::Document<Larder>::open(disk, path, {.read_only = true}, version));
+    return done(document.root().get());
   }
 
   SalvageReport salvage_without_page(const base::Bytes& intact, std::uint64_t page) {
@@ -168,6 +177,7 @@ class FillOfEntries : public ::testing::Test {
   std::mt19937 chance{7};
   std::uint32_t made = 0;
   LarderEntries past;
+  std::uint32_t version = 1;
 };
 
 TEST_F(FillOfEntries, NoneThatIsUnchangedSinceTheBackupIsLostAndNoneIsInvented) {
@@ -207,7 +217,7 @@ TEST_F(FillOfEntries, NoneThatIsUnchangedSinceTheBackupIsLostAndNoneIsInvented) 
 
 TEST_F(FillOfEntries, TheReportWarnsWhereItMayNameTheWrongIndexOfALostElement) {
   const auto save = [this](const Larder& value) {
-    auto document = done(kladde::Document<Larder>::open_or_create(disk, k_path));
+    auto document = open_larder();
     done(document.root().set(value));
     done(document.close());
   };
@@ -285,7 +295,7 @@ TEST_F(FillOfEntries, ABackupSuppliesTheEndOfAJournal) {
 
 TEST_F(FillOfEntries, NoneGetsTheValueOfANewerEntryThatReusesItsAllocations) {
   const auto set_keys = [this](std::uint32_t first, std::uint32_t end, bool is_present) {
-    auto document = done(kladde::Document<Larder>::open_or_create(disk, k_path));
+    auto document = open_larder();
     const auto tags = document.root().field(&Larder::tags);
     for (std::uint32_t key = first; key < end; ++key) {
       const std::string text = next_text();
@@ -409,7 +419,7 @@ TEST_F(FillOfEntries, NoneComesFromAnotherHistory) {
 
 TEST_F(FillOfEntries, NoneComesFromAnEarlierDocumentAtTheSamePath) {
   const auto count_up = [this](std::uint32_t from) {
-    auto document = done(kladde::Document<Larder>::open_or_create(disk, k_path));
+    auto document = open_larder();
     for (std::uint32_t key = 0; key < 1500; ++key) {
       done(document.root().field(&Larder::counts).put(key, from + key));
     }

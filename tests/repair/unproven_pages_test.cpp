@@ -68,7 +68,7 @@ class UnprovenPages : public ::testing::TestWithParam<LedgerUse> {
   }
 
   void run_program(LedgerUse use, bool only_adds = false) {
-    auto document = done(kladde::Document<Ledger>::open_or_create(disk, k_path));
+    auto document = done(kladde::Document<Ledger>::open_evolving(disk, k_path));
     for (int flush = 0; flush < use.flushes; ++flush) {
       for (int i = 0; i < use.changes_per_flush; ++i) {
         change(document, only_adds);
@@ -162,7 +162,7 @@ class ReusedPages : public UnprovenPages {
   }
 
   void add_note() {
-    auto document = done(kladde::Document<Ledger>::open_or_create(disk, k_path));
+    auto document = done(kladde::Document<Ledger>::open_evolving(disk, k_path));
     done(document.root().field(&Ledger::notes).push_back(next_text()));
     done(document.root().field(&Ledger::accounts).put(next_text(), next_text()));
     done(document.close());

@@ -124,8 +124,9 @@ TEST(Init, OpenOrCreateNamesTheStoreThatIsInItsWay) {
   expect_named(tay::JobStore::open_or_create(files, "/kladde"), "documents");
   expect_named(arena::Journal::open_or_create(files, "/tay"), "queue");
   expect_named(arena::Journal::open_or_create(files, "/kladde"), "documents");
-  expect_named(kladde::Document<int>::open_or_create(files, "/arena"), "log");
-  expect_named(kladde::Document<int>::open_or_create(files, "/tay"), "queue");
+  expect_named(kladde::Document<int>::open_evolving(files, "/arena"), "log");
+  expect_named(kladde::Document<int>::open_evolving(files, "/tay"), "queue");
+  expect_named(kladde::Document<int>::open(files, "/arena"), "log");
   EXPECT_EQ(tay::JobStore::open_or_create(files, "/arena").error().system_errno, EEXIST);
   EXPECT_EQ(arena::Journal::open_or_create(files, "/tay").error().reason, "not-empty");
   EXPECT_EQ(files.hash(), before);

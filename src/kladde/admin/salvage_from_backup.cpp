@@ -379,7 +379,7 @@ std::uint64_t first_epoch_of(const World& world) {
 // Examines the value again with the backup's type descriptors, unless the lost ones may have
 // differed. The fingerprint does not cover the version, and an older version would make a program
 // repeat a migration. Within one file a version can only be added, which changes the table's size.
-// A type that migrate() has only renamed may get its old name back.
+// A type that was only renamed may get its old name back.
 Result<bool> take_saved_types(const DocumentBytes& own, const DocumentBytes& saved,
                               std::uint64_t max_memory_bytes, ValueDamage& damage) {
   const Id id = own.world.header.schema_table;

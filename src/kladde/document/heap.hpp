@@ -14,7 +14,6 @@
 #include <string>
 #include <vector>
 
-#include "base/checksum.hpp"
 #include "io/writer_guard.hpp"
 #include "kladde/document/images.hpp"
 #include "kladde/document/replica.hpp"
@@ -56,9 +55,6 @@ class Heap {
   Result<HeapPointer> in_memory(const TypeTable& table, Encoder value) const;
   // Makes this heap, from in_memory(), the value of the file that `source` has open for reading.
   void stand_in_for(Heap& source);
-  // A hash of a value of that type. Equal values have equal hashes.
-  Result<base::Sha256> digest_of(const TypeTable& schema, Encoder value) const;
-  bool sorts_maps() const { return sorts_maps_; }
   // An empty heap of the same types that has no store, and encodes invalid values too.
   HeapPointer lenient_heap() const;
   bool is_lenient() const { return is_lenient_; }
@@ -66,7 +62,7 @@ class Heap {
   Result<void> close();
   // See Document::refresh(); in replica.cpp.
   Result<bool> refresh();
-  // If set, refresh() loads the file again by this function, which must give the same type.
+  // For a reader: refresh() loads the file again by this function, which must give the same type.
   std::function<Result<HeapPointer>()> reopen;
   // From refuse_stored(), until decoding_error() takes it.
   mutable std::optional<Error> decoding_refusal;
@@ -245,7 +241,6 @@ class Heap {
   std::vector<Id> spare_ids_;      // taken from the store by a transaction that was rolled back
   Id last_id_ = 0;                 // without a store
   std::vector<Id> reserved_ids_;   // without a store: not handed out; ascending
-  bool sorts_maps_ = false;
   bool is_lenient_ = false;
   Transaction transaction_;
   std::unique_ptr<Replica> replica_;  // from the first change that refresh() applies
@@ -275,28 +270,17 @@ Result<TypeTable> schema_in(Store& store, const StoreOptions& options, const std
 Result<std::unique_ptr<Store>> peek_at(io::FileSystem& files, const std::string& path,
                                        StoreOptions options);
 // Opens the store, and loads its value as the type that `choose` returns for it. If `choose` fails,
-// no byte has changed.
+// no byte has changed. If a writer cannot open the store, as when it is locked, but `choose`
+// refuses it when it is opened for reading, that refusal is the error: waiting for the lock would
+// not help.
 using ChooseType = std::function<Result<TypeTable>(Store& store)>;
-Result<HeapPointer> load_heap(io::FileSystem& files, const std::string& path,
-                              const StoreOptions& options, const ChooseType& choose,
-                              WrittenValue written);
-// The same. If a writer cannot open the store, as when it is locked, but `choose` refuses it when
-// it is opened for reading, that refusal is the error: waiting for the lock would not help.
 Result<HeapPointer> load_heap_or_explain(io::FileSystem& files, const std::string& path,
                                          const StoreOptions& options, const ChooseType& choose,
                                          WrittenValue written);
-// As open_heap(), but refuses another type without reading the descriptors to name the difference.
-Result<HeapPointer> probe_heap(io::FileSystem& files, const std::string& path,
-                               const TypeTable& table, const StoreOptions& options,
-                               WrittenValue written = {});
 // As open_heap().
 Result<HeapPointer> open_written_heap(io::FileSystem& files, const std::string& path,
                                       const TypeTable& table, const StoreOptions& options,
-                                      WrittenValue written);
-// Whether the file's header can be read, and names the fingerprint of `table`.
-bool has_root_type(io::FileSystem& files, const std::string& path, const TypeTable& table);
-// Makes a refusal by probe_heap() name how `stored` differs from `table`.
-Error with_difference(Error refusal, const TypeTable& stored, const TypeTable& table);
+                                      std::uint32_t version, WrittenValue written);
 // The descriptors of a file; empty if they cannot be read.
 TypeTable readable_schema(io::FileSystem& files, const std::string& path,
                           const StoreOptions& options);

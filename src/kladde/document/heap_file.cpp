@@ -223,17 +223,6 @@ void Heap::stand_in_for(Heap& source) {
   stands_in_ = true;
 }
 
-Result<base::Sha256> Heap::digest_of(const TypeTable& schema, Encoder value) const {
-  Heap fresh(files_, path_, schema, options_, nullptr);
-  fresh.sorts_maps_ = true;
-  VARVE_TRY(fresh.build(schema, value));
-  base::Sha256Stream hash;
-  for (const Id id : fresh.images_.ids()) {
-    hash.update(base::sha256(fresh.bytes(id)));
-  }
-  return hash.digest();
-}
-
 Result<TypeTable> Heap::stored_schema() const { return schema_in(*store_, options_, path_); }
 
 Result<void> Heap::store_schema(const TypeTable& schema) {
@@ -304,16 +293,15 @@ Result<WrittenValue> create_missing_file(io::FileSystem& files, const std::strin
 }
 
 Result<HeapPointer> create_heap(io::FileSystem& files, const std::string& path,
-                                const TypeTable& table, Encoder initial, Creation creation,
+                                const TypeTable& table, Encoder initial,
                                 const StoreOptions& options) {
-  const auto create = creation == Creation::exclusive ? create_file : create_missing_file;
-  VARVE_ASSIGN(WrittenValue written, create(files, path, table, initial, options));
-  return open_written_heap(files, path, table, options, std::move(written));
+  VARVE_ASSIGN(WrittenValue written, create_file(files, path, table, initial, options));
+  return open_written_heap(files, path, table, options, 1, std::move(written));
 }
 
 Result<void> Heap::reload() {
-  VARVE_ASSIGN(const HeapPointer fresh,
-               reopen ? reopen() : open_heap(files_, path_, declared_, options_));
+  VARVE_ASSERT(reopen != nullptr);
+  VARVE_ASSIGN(const HeapPointer fresh, reopen());
   const std::uint64_t generation = find(root_)->generation;
   Image& root = *fresh->find(fresh->root_);
   images_.replace_by(fresh->images_);

@@ -269,15 +269,7 @@ class EntryMerger {
 
 Result<void> put_entries(Output& out, Entries& entries) {
   VARVE_TRY(check_collisions(out.heap, entries));
-  if (out.heap.sorts_maps()) {
-    std::array<std::string, 2> buffers;
-    std::ranges::sort(entries.all, [&](const auto& one, const auto& other) {
-      return base::as_text(entries.key_bytes(one.key, buffers[0])) <
-             base::as_text(entries.key_bytes(other.key, buffers[1]));
-    });
-  } else {
-    sort_entries(entries);
-  }
+  sort_entries(entries);
   base::Bytes content;
   Output inner{out.heap, content, false, out.depth + 1};
   for (const Entries::Entry& entry : entries.all) {

@@ -12,10 +12,10 @@ struct Text {
 int main() {
   using Document = varve::kladde::Document<Text>;
   auto& files = varve::io::posix_file_system();
-  auto written = Document::open_or_create(files, "text").value();
+  auto written = Document::open_evolving(files, "text").value();
   if (!written.root().field(&Text::lines).push_back("hello") || !written.close()) {
     return 1;
   }
-  auto read = Document::open_or_create(files, "text").value();
+  auto read = Document::open_evolving(files, "text").value();
   std::puts(read.root().field(&Text::lines).at(0).get().value().c_str());
 }

@@ -39,7 +39,7 @@ class AgedDocument : public ::testing::Test {
 
   template <class Edit>
   void session(Edit edit) {
-    open_ = must(Document<Addresses>::open_or_create(files_, "/d"));
+    open_ = must(Document<Addresses>::open_evolving(files_, "/d"));
     edit();
     must(open_->close());
     open_.reset();

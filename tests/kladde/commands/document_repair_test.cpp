@@ -18,7 +18,7 @@ class DocumentRepair : public ::testing::Test {
  protected:
   static std::string value_of(int number) { return std::string(100, 'v') + std::to_string(number); }
   Stock add(int from, int to) {
-    Stock stock = must(Stock::open_or_create(files, "/d"));
+    Stock stock = must(Stock::open_evolving(files, "/d"));
     for (int number = from; number < to; ++number) {
       must(stock.root().put(std::to_string(number), value_of(number)));
     }

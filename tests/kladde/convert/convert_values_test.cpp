@@ -240,7 +240,7 @@ TEST_F(Convert, AMigratedDocumentKeepsItsVersion) {
   store(Label{"tea"});
   const auto versions = Migrations<Label>().then<Inventory>(
       [](const Label& old) { return Inventory{{old.text, 1}}; });
-  must(must(Document<Inventory>::open_versioned(files, k_path, versions)).close());
+  must(must(Document<Inventory>::open_evolving(files, k_path, versions)).close());
   const typed_open::File file = converted();
   EXPECT_EQ(typed_open::value_of<Inventory>(file), (Inventory{{"tea", 1}}));
   EXPECT_THAT(file.table, testing::HasSubstr("varve.version.2"));

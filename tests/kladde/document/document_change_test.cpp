@@ -31,7 +31,7 @@ Migrations<Cents> shop_versions() {
 template <class T>
 Result<std::uint64_t> price_at_start(io::FileSystem& files, const Migrations<T>& versions,
                                      const StoreOptions& options = {}) {
-  VARVE_ASSIGN(auto shop, Document<T>::open_versioned(files, k_path, versions, {5}, options));
+  VARVE_ASSIGN(auto shop, Document<T>::open_evolving(files, k_path, versions, {5}, options));
   return shop.root().field(&T::price).get();
 }
 
@@ -70,17 +70,61 @@ class DocumentChange : public ::testing::Test {
 TEST_F(DocumentChange, EachStepRunsOnceWhateverTheLayouts) {
   EXPECT_EQ(must(price_at_start(files_, Migrations<Euros>())), 5U);
   const auto versions = shop_versions().then<Cents>([](Cents old) { return Cents{old.price + 1}; });
-  EXPECT_EQ(price_at_start(files_, versions, {.read_only = true}).error().reason, "read_only");
+  const std::uint64_t before = files_.hash();
+  EXPECT_EQ(must(price_at_start(files_, versions, {.read_only = true})), 501U);
+  EXPECT_EQ(files_.hash(), before);
   for (int start = 0; start < 3; ++start) {
     EXPECT_EQ(must(price_at_start(files_, versions)), 501U);
-    must(must(Document<Cents>::open(files_, k_path)).purge());
+    must(must(Document<Cents>::open(files_, k_path, {}, 4)).purge());
   }
   EXPECT_EQ(must(price_at_start(files_, Migrations<Cents>(4), {.read_only = true})), 501U);
   EXPECT_EQ(price_at_start(files_, shop_versions()).error().reason, "unknown-version");
   EXPECT_EQ(price_at_start(files_, Migrations<Cents>(5)).error().reason, "unknown-version");
-  EXPECT_EQ(price_at_start(files_, Migrations<TrialCents>(4).then<Cents>(end_trial)).error().reason,
-            "schema-mismatch");
-  EXPECT_FALSE(Document<TrialCents>::migrate<Euros>(files_, k_path, to_cents));
+  const auto from_a_number =
+      Migrations<std::uint64_t>(4).then<Cents>([](std::uint64_t price) { return Cents{price}; });
+  EXPECT_EQ(price_at_start(files_, from_a_number).error().reason, "schema-mismatch");
+}
+
+TEST_F(DocumentChange, OpenRefusesAnotherVersionOfTheSameLayout) {
+  must(price_at_start(files_, Migrations<Euros>()));
+  EXPECT_EQ(stored_value<Euros>(files_).price, 5U);
+  EXPECT_EQ(Document<Cents>::open(files_, k_path, {}, 3).error().reason, "unknown-version");
+  {
+    auto writer = must(Document<Cents>::open_evolving(files_, k_path, shop_versions()));
+    must(writer.root().set({4200}));
+    EXPECT_EQ(Document<Euros>::open(files_, k_path).error().reason, "unknown-version")
+        << "waiting for the lock would not help";
+  }
+  const std::uint64_t before = files_.hash();
+  for (const bool read_only : {false, true}) {
+    const Error refusal = Document<Euros>::open(files_, k_path, {.read_only = read_only}).error();
+    EXPECT_EQ(refusal.code, ErrorCode::unsupported);
+    EXPECT_EQ(refusal.reason, "unknown-version");
+    EXPECT_TRUE(
+        refusal.message.starts_with("the file has version 3, but this program expects version 1"))
+        << refusal.message;
+  }
+  EXPECT_EQ(files_.hash(), before);
+  EXPECT_EQ(must(must(Document<Cents>::open(files_, k_path, {}, 3)).root().get()).price, 4200U);
+}
+
+TEST_F(DocumentChange, OpenTakesAFileWithoutAVersionOnlyForTheFirst) {
+  must(Document<Euros>::create(files_, k_path, {42}));
+  EXPECT_EQ(Document<Cents>::open(files_, k_path, {}, 3).error().reason, "ambiguous-version");
+  EXPECT_EQ(stored_value<Euros>(files_).price, 42U);
+}
+
+TEST_F(DocumentChange, APurgeGivesAFileThatHasLostItsTypesTheStatedVersion) {
+  must(price_at_start(files_, shop_versions()));
+  {
+    const auto store = must(Store::open(files_, k_path));
+    const Id schema = store->roots().schema_table;
+    Transaction zeroing;
+    zeroing.write(schema, 0, base::Bytes(store->size(schema)));
+    must(store->commit(zeroing));
+  }
+  must(must(Document<Cents>::open(files_, k_path, {}, 3)).purge());
+  EXPECT_EQ(must(price_at_start(files_, shop_versions())), 5U);
 }
 
 TEST_F(DocumentChange, ANewFileHasTheNewestVersion) {
@@ -95,19 +139,6 @@ TEST_F(DocumentChange, AMissingVersionIsNotGuessed) {
   EXPECT_EQ(must(price_at_start(files_, shop_versions())), 700U);
 }
 
-TEST_F(DocumentChange, MigrateNeitherRepeatsNorSkipsAStep) {
-  must(Document<Euros>::create(files_, k_path, {5}));
-  const auto directly = [](Euros old) { return Cents{old.price * 100}; };
-  EXPECT_EQ(Document<Cents>::migrate<Euros>(files_, k_path, directly).error().reason,
-            "ambiguous-version");
-  must(Document<TrialCents>::migrate<Euros>(files_, k_path, to_cents));
-  must(Document<Cents>::migrate<TrialCents>(files_, k_path, end_trial));
-  EXPECT_EQ(Document<TrialCents>::migrate<Euros>(files_, k_path, to_cents).error().reason,
-            "schema-mismatch");
-  must(Document<Cents>::migrate<Euros>(files_, k_path, directly));
-  EXPECT_EQ(stored_value<Cents>(files_).price, 500U);
-}
-
 struct Crate {
   std::map<int, std::string> names;
   VARVE_KLADDE_STRUCT(Crate, names)
@@ -117,38 +148,25 @@ struct Rack {
   VARVE_KLADDE_STRUCT(Rack, names)
 };
 
-TEST_F(DocumentChange, MigrateAcceptsARename) {
+TEST_F(DocumentChange, ARenamedStructNeedsAStepOnlyToChangeItsValue) {
   const Crate crate{{{1, "tea"}, {2, "rice"}, {300, "salt"}}};
   must(Document<Crate>::create(files_, k_path, crate));
-  must(Document<Crate>::migrate<Crate>(files_, k_path, std::identity()));
   int calls = 0;
-  const auto to_rack = [&](const Crate& old) {
+  const auto swapping = Migrations<Crate>().then<Rack>([&](Crate old) {
     ++calls;
-    return Rack{{old.names.begin(), old.names.end()}};
-  };
-  const auto swapping = [&](Crate old) {
     old.names[1].swap(old.names[2]);
-    return to_rack(old);
-  };
-  EXPECT_EQ(Document<Rack>::migrate<Crate>(files_, k_path, swapping).error().reason,
+    return Rack{{old.names.begin(), old.names.end()}};
+  });
+  EXPECT_EQ(Document<Rack>::open_evolving(files_, k_path, swapping).error().reason,
             "ambiguous-version");
-  must(Document<Rack>::migrate<Crate>(files_, k_path, to_rack, {.read_only = true}));
-  calls = 0;
+  must(Document<Rack>::open_evolving(files_, k_path, {}, {.read_only = true}));
+  must(Document<Rack>::open_evolving(files_, k_path));
+  EXPECT_EQ(stored_value<Crate>(files_).names, crate.names);
   for (int start = 0; start < 3; ++start) {
-    must(Document<Rack>::migrate<Crate>(files_, k_path, to_rack));
+    auto rack = must(Document<Rack>::open_evolving(files_, k_path, swapping));
+    EXPECT_EQ(must(rack.root().get()).names.at(1), "rice");
   }
   EXPECT_EQ(calls, 1);
-  EXPECT_EQ(stored_value<Crate>(files_).names, crate.names);
-}
-
-TEST_F(DocumentChange, MigrateRepeatsAStepThatWasUndone) {
-  must(Document<Euros>::create(files_, k_path, {5}));
-  for (int round = 0; round < 3; ++round) {
-    must(Document<TrialCents>::migrate<Euros>(files_, k_path, to_cents));
-    EXPECT_EQ(stored_value<TrialCents>(files_).price, 500U);
-    must(Document<Euros>::migrate<TrialCents>(
-        files_, k_path, [](TrialCents old) { return Euros{old.price / 100}; }));
-  }
 }
 
 TEST_F(DocumentChange, StepsTakeEffectOnceAcrossEveryCrash) {
@@ -157,7 +175,8 @@ TEST_F(DocumentChange, StepsTakeEffectOnceAcrossEveryCrash) {
   expect_crash_safe(
       before,
       [](io::SimulatedFileSystem& files, Promises& promises) {
-        if (price_at_start(files, Migrations<Euros>())) {
+        // On a full disk, the file opens without getting its version.
+        if (price_at_start(files, Migrations<Euros>()) && files.faults_met() == 0) {
           promises.acknowledge(1);
           (void)price_at_start(files, shop_versions());
         }

@@ -254,14 +254,23 @@ TEST_F(DocumentCost, ARefreshRefusesALaterVersionOfTheSameLayout) {
   const std::string path = (directory.path() / "price").string();
   io::FileSystem& files = io::posix_file_system();
   const Migrations<int> euros;
-  must(Document<int>::open_versioned(files, path, euros, 5));
-  auto follower = must(Document<int>::open_versioned(files, path, euros, 0, {.read_only = true}));
-  must(Document<int>::open_versioned(files, path,
-                                     euros.then<int>([](int old) { return old * 100; })));
-  for (int i = 0; i < 2; ++i) {
-    EXPECT_EQ(follower.refresh().error().reason, "unknown-version");
+  must(Document<int>::open_evolving(files, path, euros, 5));
+  std::array followers{
+      must(Document<int>::open_evolving(files, path, euros, 0, {.read_only = true})),
+      must(Document<int>::open(files, path, {.read_only = true}))};
+  auto writer = must(Document<int>::open_evolving(
+      files, path, euros.then<int>([](int old) { return old * 100; })));
+  for (Document<int>& follower : followers) {
+    for (int i = 0; i < 2; ++i) {
+      EXPECT_EQ(follower.refresh().error().reason, "unknown-version");
+    }
+    EXPECT_EQ(must(follower.root().get()), 5);
   }
-  EXPECT_EQ(must(follower.root().get()), 5);
+  auto of_cents = must(Document<int>::open(path, {.read_only = true}, 2));
+  must(writer.root().set(501));
+  must(writer.purge());
+  EXPECT_TRUE(must(of_cents.refresh()));
+  EXPECT_EQ(must(of_cents.root().get()), 501);
 }
 
 TEST_F(DocumentCost, ARefreshAgreesWithOpeningWhateverTheRecords) {

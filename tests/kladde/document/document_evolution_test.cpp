@@ -80,7 +80,7 @@ void expect_sample(io::SimulatedFileSystem& files) {
   EXPECT_EQ(must(files.get(k_path)), before);
   must(must(start<T>(files)).close());
   EXPECT_EQ(shown(files), expected);
-  EXPECT_TRUE(Document<T>::open(files, k_path));
+  EXPECT_TRUE(Document<T>::open(files, k_path, {}, k_in_cents<T> ? 2 : 1));
   FindingList findings;
   EXPECT_EQ(must(must(format().open(files, k_path, {}))->verify({}, findings)).verdict,
             Verdict::clean);

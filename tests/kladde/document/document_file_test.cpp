@@ -186,7 +186,7 @@ TEST_F(DocumentFile, CreatingSavingAndClosingSurviveEveryCrashAndFailingCall) {
     if (claim.owed() > 0 && !files.identity_of(k_path)) {
       return "the file is missing";
     }
-    auto document = Document<First>::open_or_create(files, k_path);
+    auto document = Document<First>::open_evolving(files, k_path);
     if (!document) {
       return document.error().text();
     }
@@ -217,8 +217,8 @@ TEST_F(DocumentFile, AnUpgradeIsRolledBackAsTheRefusalSays) {
   EXPECT_THAT(refusal<First>(), HasSubstr(std::string("can open ") + k_earlier));
   EXPECT_LT(refusal<First>().find("save a copy"), refusal<First>().find("a step of Migrations"));
   EXPECT_THAT(Document<First>::open(files_, k_path).error().message, HasSubstr(k_earlier));
-  EXPECT_THAT(Document<First>::open_versioned(files_, k_path, Migrations<First>()).error().message,
-              HasSubstr(k_earlier));
+  EXPECT_THAT(Document<First>::open(files_, k_path, {}, 2).error().message,
+              Not(HasSubstr(k_earlier)));
   copy(k_earlier, k_path);
   EXPECT_EQ(must(notes_in<First>(files_)), Notes{"old"});
   save<First>({"after the rollback"});

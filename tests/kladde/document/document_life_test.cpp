@@ -305,8 +305,16 @@ struct RatedAccount {
 
 RatedAccount rated(Account old) { return {std::move(old.name), std::move(old.tags), 5}; }
 
-Result<Document<RatedAccount>> open_rated(io::FileSystem& files) {
-  return Document<RatedAccount>::migrate<Account>(files, k_path, rated);
+template <class Step = decltype(&rated)>
+Result<Document<RatedAccount>> open_rated(io::FileSystem& files, Step step = rated,
+                                          const std::string& path = k_path) {
+  return Document<RatedAccount>::open_evolving(files, path,
+                                               Migrations<Account>().then<RatedAccount>(step));
+}
+
+Result<RatedAccount> snapshot_of_rated(io::FileSystem& files) {
+  VARVE_ASSIGN(auto document, Document<RatedAccount>::open(files, k_path, {.read_only = true}, 2));
+  return document.root().get();
 }
 
 TEST_F(DocumentLife, AMigrationRunsOnceAndKeepsWhatIsNotPartOfTheValue) {
@@ -320,16 +328,14 @@ TEST_F(DocumentLife, AMigrationRunsOnceAndKeepsWhatIsNotPartOfTheValue) {
   foreign.write(4'000'000'000, 0, base::as_bytes("far"));
   must(must(Store::open(files_, k_path))->commit(foreign));
   const auto refuse = [](const Account&) -> Result<RatedAccount> { return rejected(); };
-  EXPECT_EQ(Document<RatedAccount>::migrate<Account>(files_, k_path, refuse).error().reason,
-            "rule");
+  EXPECT_EQ(open_rated(files_, refuse).error().reason, "rule");
   EXPECT_EQ(must(snapshot_of<Account>(files_)), account);
   EXPECT_EQ(must(must(open_rated(files_)).root().get()), rated(account));
-  must(Document<RatedAccount>::migrate<Account>(files_, k_path, refuse));
+  must(open_rated(files_, refuse));
   EXPECT_EQ(must(open_strictly(files_, k_path)).recovered.at(1), "foreign");
   EXPECT_EQ(must(open_strictly(files_, k_path)).recovered.at(4'000'000'000), "far");
-  EXPECT_EQ(Document<Words>::migrate<Account>(files_, k_path, [](Account a) { return a.tags; })
-                .error()
-                .reason,
+  const auto to_words = Migrations<Account>().then<Words>([](Account old) { return old.tags; });
+  EXPECT_EQ(Document<Words>::open_evolving(files_, k_path, to_words).error().reason,
             "schema-mismatch");
 }
 
@@ -368,7 +374,7 @@ TEST_F(DocumentLife, AFileOfAnEarlierReleaseIsVisitedMigratedAndPurged) {
   EXPECT_EQ(seen, (Words{{"key0", "v0"}, {"key1", "v1"}, {"key2", "v2"}}));
   must(document.purge());
   EXPECT_FALSE(file_contains("secret"));
-  EXPECT_EQ(must(snapshot_of<RatedAccount>(files_)), (RatedAccount{"ada", seen, 5}));
+  EXPECT_EQ(must(snapshot_of_rated(files_)), (RatedAccount{"ada", seen, 5}));
 }
 
 TEST(DocumentMigration, ItsFunctionMayChangeTheWorkingDirectory) {
@@ -377,10 +383,11 @@ TEST(DocumentMigration, ItsFunctionMayChangeTheWorkingDirectory) {
   std::filesystem::current_path(directory.path());
   io::FileSystem& files = io::posix_file_system();
   EXPECT_TRUE(Document<Account>::create(files, "account", {"ada", {}}));
-  EXPECT_TRUE(Document<RatedAccount>::migrate<Account>(files, "account", [&](Account old) {
+  const auto leaving = [&](Account old) {
     std::filesystem::current_path(before);
     return rated(std::move(old));
-  }));
+  };
+  EXPECT_TRUE(open_rated(files, leaving, "account"));
   std::filesystem::current_path(before);
 }
 
@@ -399,7 +406,7 @@ TEST_F(DocumentLife, AMigrationAndAPurgeSurviveEveryCrashAndFailingCall) {
     }
   };
   const auto check = [&](io::SimulatedFileSystem& files, const Claim& claim) -> std::string {
-    if (claim.owed() > 0 && !snapshot_of<RatedAccount>(files)) {
+    if (claim.owed() > 0 && !snapshot_of_rated(files)) {
       return "the acknowledged migration is gone";
     }
     auto document = open_rated(files);
@@ -422,8 +429,8 @@ TEST_F(DocumentLife, AMigrationAndAPurgeSurviveEveryCrashAndFailingCall) {
   call_options.crash_candidates = small_run() ? 0 : 1;
   const auto calls = varve::test::every_call(before.image(), run, check, call_options);
   EXPECT_EQ(calls.problems, 0U) << calls.first_problem;
-  EXPECT_TRUE(varve::test::publish_row("kladde: documents", "migrate and purge", crashes));
-  EXPECT_TRUE(varve::test::publish_row("kladde: documents", "migrate and purge", calls));
+  EXPECT_TRUE(varve::test::publish_row("kladde: documents", "a step and a purge", crashes));
+  EXPECT_TRUE(varve::test::publish_row("kladde: documents", "a step and a purge", calls));
 }
 
 TEST(DocumentReaders, APinnedSnapshotKeepsItsPagesAndReleasesThem) {

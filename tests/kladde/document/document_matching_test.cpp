@@ -285,16 +285,12 @@ TEST_F(DocumentMatching, AValueThatWouldOutgrowTheMemoryLimitIsRefused) {
   EXPECT_TRUE(Document<Bytes>::open(files_, k_path));
 }
 
-TEST_F(DocumentMatching, TheOtherWaysToOpenRefuseAndNameTheDifference) {
+TEST_F(DocumentMatching, OpenRefusesAndNamesTheDifference) {
   must(Document<Priced<Two>>::create(files_, k_path));
   const char* const added =
       "/price/broken is in the program, but not in the file; Document::open_evolving converts the "
       "file";
   EXPECT_EQ(Document<Priced<Three>>::open(files_, k_path).error().message, added);
-  EXPECT_EQ(Document<Priced<Three>>::open_versioned(files_, k_path, Migrations<Priced<Three>>())
-                .error()
-                .message,
-            added);
   EXPECT_THAT(Document<Renamed>::open(files_, k_path).error().message, HasSubstr("no such field"));
 }
 
@@ -359,7 +355,7 @@ TEST_F(DocumentMatching, TheStoredVersionDecidesBeforeAnyName) {
     EXPECT_EQ(must(document.root().get()).price, 4200);
   }
   EXPECT_EQ(refusal(Migrations<Euros>()).reason, "unknown-version");
-  EXPECT_TRUE(Document<Euros>::open_versioned(files_, k_path, versions));
+  EXPECT_TRUE(Document<Euros>::open(files_, k_path, {}, 2));
 }
 
 TEST_F(DocumentMatching, OnAFullDiskOnlyAConversionFails) {
@@ -417,8 +413,8 @@ TEST_F(DocumentMatching, ALostHeaderIsStillReportedAfterAConversion) {
       [](Priced<Words> old) { return Noted<Words>{std::move(old.price)}; });
   using New = Document<Noted<Words>>;
   EXPECT_NE(must(must(New::open_evolving(*memory(damaged), k_path)).status()).lost_header, "");
-  EXPECT_NE(
-      must(must(New::open_versioned(*memory(damaged), k_path, versions)).status()).lost_header, "");
+  EXPECT_NE(must(must(New::open_evolving(*memory(damaged), k_path, versions)).status()).lost_header,
+            "");
 }
 
 // Each table that still decodes is stored with its own fingerprint, as another writer could.

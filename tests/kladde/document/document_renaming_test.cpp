@@ -132,9 +132,10 @@ TEST_F(DocumentRenaming, ASwapThatKeepsTheFingerprintIsConvertedOrRefused) {
   EXPECT_EQ(std::get<users::Deleted>(evolved<Swapped>()).id, 7);
   EXPECT_TRUE(Document<Swapped>::open(files_, k_path));
   // The file has version 1 and the names of version 2.
-  const auto versions = Migrations<Events>().then<Swapped>([](const Events&) { return Swapped(); });
-  EXPECT_EQ(Document<Swapped>::open_versioned(files_, k_path, versions).error().reason,
-            "schema-mismatch");
+  const auto versions = Migrations<Events>().then<Swapped>(
+      [](const Events& old) { return Swapped(std::get<users::Deleted>(old)); });
+  auto stepped = must(Document<Swapped>::open_evolving(files_, k_path, versions));
+  EXPECT_EQ(std::get<users::Deleted>(must(stepped.root().get())).id, 7);
 }
 
 TEST_F(DocumentRenaming, AFileOfAnEarlierReleaseOpensAndGetsTheNames) {
@@ -142,8 +143,7 @@ TEST_F(DocumentRenaming, AFileOfAnEarlierReleaseOpensAndGetsTheNames) {
   std::erase_if(earlier, detail::is_names_mark);
   earlier.push_back(detail::Descriptors::struct_of("varve.version.1", "", {}));
   const Events value = orders::Deleted{7};
-  must(detail::create_heap(files_, k_path, earlier, detail::encoder_of(value),
-                           detail::Creation::exclusive, {}));
+  must(detail::create_heap(files_, k_path, earlier, detail::encoder_of(value), {}));
   EXPECT_TRUE(Document<Events>::open(files_, k_path));
   EXPECT_EQ(Document<Grown>::open_evolving(files_, k_path).error().reason, "schema-mismatch");
   EXPECT_EQ(evolved<Events>().index(), 1U);

@@ -406,7 +406,7 @@ TEST(Containers, CreationIsAtomic) {
         if (claim.acknowledged > 0 && !files.identity_of(k_path)) {
           return "the file is missing";
         }
-        auto document = GardenFile::open_or_create(files, k_path, initial);
+        auto document = GardenFile::open_evolving(files, k_path, initial);
         if (!document) {
           return document.error().text();
         }
@@ -423,7 +423,7 @@ TEST(Containers, AnotherTypeIsRefusedWithoutWriting) {
   io::SimulatedFileSystem files({nullptr, false});
   must(must(GardenFile::create(files, k_path)).root().field(&Garden::name).set("unflushed"));
   const std::uint64_t before = files.hash();
-  EXPECT_EQ(Document<Branch>::open_or_create(files, k_path).error().reason, "schema-mismatch");
+  EXPECT_EQ(Document<Branch>::open_evolving(files, k_path).error().reason, "schema-mismatch");
   EXPECT_EQ(GardenFile::create(files, k_path).error().system_errno, EEXIST);
   EXPECT_EQ(files.hash(), before);
 }

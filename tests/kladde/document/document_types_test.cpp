@@ -144,7 +144,7 @@ TEST_F(DocumentTypes, ALateCreatorLeavesTheWinnersFileAlone) {
   const varve::test::ScratchDirectory directory;
   const std::string path = (directory.path() / "number").string();
   OvertakenFiles files(io::posix_file_system());
-  const auto late = Document<int>::open_or_create(files, path);
+  const auto late = Document<int>::open_evolving(files, path);
   ASSERT_FALSE(late);
   EXPECT_EQ(late.error().code, ErrorCode::locked);
   EXPECT_EQ(must(must(Document<int>::open(io::posix_file_system(), path)).root().get()), 7);
@@ -156,7 +156,7 @@ TEST_F(DocumentTypes, RacingCreatorsGetTheFileOrLocked) {
     const std::string path = (directory.path() / std::to_string(round)).string();
     const auto add_one = [&] {
       for (;; std::this_thread::yield()) {
-        auto counter = Document<int>::open_or_create(io::posix_file_system(), path);
+        auto counter = Document<int>::open_evolving(io::posix_file_system(), path);
         if (counter) {
           return must(counter->root().set(must(counter->root().get()) + 1));
         }

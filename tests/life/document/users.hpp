@@ -94,14 +94,16 @@ class DocumentUsers : public ProductLife {
   // The store has been written to, which may erase the traces of these losses.
   void blur(std::set<std::string>& losses) { untraceable_.merge(std::exchange(losses, {})); }
 
-  Result<ShopDocument> open_or_create(bool exists) {
+  // The file has no version, because storing one would move the bytes that a kept story damages.
+  Result<ShopDocument> open_shop(bool exists) {
     if (!is_earlier_) {
-      return ShopDocument::open_or_create(disk, k_shop, {}, options_);
+      return exists ? ShopDocument::open(disk, k_shop, options_)
+                    : ShopDocument::create(disk, k_shop, {}, options_);
     }
     if (!exists) {
       VARVE_TRY(earlier_writer::create<Shop>(disk, k_shop));
     }
-    return ShopDocument::open_or_create(earlier_files_, k_shop, {}, options_);
+    return ShopDocument::open(earlier_files_, k_shop, options_);
   }
 
   void open_writer() {
@@ -111,7 +113,7 @@ class DocumentUsers : public ProductLife {
     const bool existed = disk.identity_of(k_shop).has_value();
     const std::uint64_t epoch = epoch_at(k_shop);
     const bool lacks_journal = is_damaged() && lacks_journal_of_backup();
-    auto opened = open_or_create(existed);
+    auto opened = open_shop(existed);
     if (is_damaged() && !is_replaced_ && has_repeated_a_flush()) {
       note("repeated a flush");
       nightly_->note_apparent_loss("repeated flush");

@@ -11,6 +11,7 @@
 #include <cerrno>
 
 #include "base/format.hpp"
+#include "detect/other_store.hpp"
 #include "io/disk_reserve.hpp"
 #include "kladde/codec/layout.hpp"
 #include "kladde/document/earlier_file.hpp"
@@ -70,6 +71,14 @@ Result<std::size_t> position_by_types(const History& history, const TypeTable& s
     return certain ? oldest : 0;
   }
   VARVE_ASSIGN(const std::size_t stated, position_of_version(history, *history.unversioned, path));
+  if (!certain && has_passed_step(stored, history, stated)) {
+    return fail(ErrorCode::unsupported, "ambiguous-version",
+                base::format("unversioned_is states version {0}, but the file records that it has "
+                             "passed the next step; state its later version, or if it was "
+                             "converted back, open it once with Migrations that end at version {0}",
+                             history.first + stated),
+                path);
+  }
   if (!certain || oldest == stated) {
     return stated;
   }
@@ -234,6 +243,7 @@ Result<HeapPointer> open_evolving_heap(io::FileSystem& files, const std::string&
                                    initial, options));
   auto heap = open_at_newest(anchored, path, history, options, std::move(written));
   if (!heap) {
+    detect::name_other_store(anchored, path, detect::Product::documents, heap.error());
     return std::unexpected(with_rollback_advice(
         std::move(heap).error(), anchored, path, options, [&](const std::string& earlier) {
           const auto store = peek_at(anchored, earlier, options);

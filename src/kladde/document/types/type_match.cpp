@@ -455,6 +455,13 @@ class TypeMatcher {
   std::size_t current_ = 0;  // the pair that is being matched
 };
 
+bool has_namesakes(const TypeTable& table) {
+  return std::ranges::any_of(alternative_names_in(table), [&](const auto& entry) {
+    const std::vector<TypeVariant>& variants = table[entry.first].variants;
+    return group_by_name(variants, {}).size() < variants.size();
+  });
+}
+
 }  // namespace
 
 std::string TypeMatch::path_of(std::size_t pair) const {
@@ -478,13 +485,6 @@ Result<TypeMatch> match_types(const TypeTable& stored, const TypeTable& declared
   VARVE_ASSIGN(TypeMatch match, TypeMatcher(types, TypeMatcher::Purpose::conversion).run(0, 0));
   match.stored = without_unreached(stored, types.stored);
   return match;
-}
-
-bool has_namesakes(const TypeTable& table) {
-  return std::ranges::any_of(alternative_names_in(table), [&](const auto& entry) {
-    const std::vector<TypeVariant>& variants = table[entry.first].variants;
-    return group_by_name(variants, {}).size() < variants.size();
-  });
 }
 
 bool has_moved_namesakes(const TypeTable& stored, const TypeTable& declared) {

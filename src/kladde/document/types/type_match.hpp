@@ -52,10 +52,8 @@ struct TypeMatch {
 Result<TypeMatch> match_types(const TypeTable& stored, const TypeTable& declared,
                               std::span<const FieldChange> changes = {});
 
-// Whether a variant has two alternatives of one name, which may change places without changing the
-// fingerprint.
-bool has_namesakes(const TypeTable& table);
-// For two tables with one fingerprint: whether the recorded names show such a change.
+// Two alternatives of one name may change places without changing the fingerprint. For two tables
+// with one fingerprint, this returns whether the recorded names show such a change.
 bool has_moved_namesakes(const TypeTable& stored, const TypeTable& declared);
 
 }  // namespace varve::kladde::detail

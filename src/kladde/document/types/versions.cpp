@@ -1,14 +1,23 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "kladde/document/types/versions.hpp"
 
+#include <algorithm>
+
 #include "base/format.hpp"
+#include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
+#include "kladde/document/types/alternative_names.hpp"
 
 namespace varve::kladde::detail {
 
 namespace {
 
 constexpr std::string_view k_version_mark = "varve.version.";
+
+bool has_names_of(const TypeTable& stored, TypeTable table) {
+  std::erase_if(table, is_names_mark);  // earlier releases wrote none
+  return std::ranges::mismatch(stored, table, {}, &Type::name, &Type::name).in2 == table.end();
+}
 
 }  // namespace
 
@@ -17,9 +26,12 @@ TypeTable with_mark(TypeTable table, std::string_view name) {
   return table;
 }
 
+TypeTable with_version(TypeTable table, std::uint64_t version) {
+  return with_mark(std::move(table), base::format("{}{}", k_version_mark, version));
+}
+
 TypeTable versioned_schema(const History& history, std::size_t position) {
-  return with_mark(history.types[position].table,
-                   base::format("{}{}", k_version_mark, history.first + position));
+  return with_version(history.types[position].table, history.first + position);
 }
 
 std::optional<std::uint64_t> version_in(const TypeTable& stored) {
@@ -48,8 +60,18 @@ Result<std::size_t> position_of_version(const History& history, std::uint64_t ve
   return version - history.first;
 }
 
-Fingerprint fingerprint_of_declared(const DeclaredType& type) {
-  return type_fingerprint(type.table);
+bool has_passed_step(const TypeTable& stored, const History& history, std::size_t position) {
+  if (position == history.steps.size()) {
+    return false;
+  }
+  const TypeTable& before = history.types[position].table;
+  const TypeTable& after = history.types[position + 1].table;
+  const std::string mark =
+      base::format("varve.migrated.{}.{}", base::to_hex(type_fingerprint(before)),
+                   base::to_hex(type_fingerprint(after)));
+  // A file that has the old names again was converted back, unless all versions share a name.
+  const bool is_undone = has_names_of(stored, before) && before.front().name != after.front().name;
+  return std::ranges::count(stored, mark, &Type::name) != 0 && !is_undone;
 }
 
 }  // namespace varve::kladde::detail

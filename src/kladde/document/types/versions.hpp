@@ -3,8 +3,9 @@
 // which no type refers to. They do not change the fingerprint, are replaced atomically with the
 // value, and survive every copy. Their names are:
 //
-//   varve.version.N          the version, from open_evolving() or open_versioned()
-//   varve.migrated.OLD.NEW   two fingerprints, for each step that migrate() has run
+//   varve.version.N          the version
+//   varve.migrated.OLD.NEW   two fingerprints, for each step that a file without a version has
+//                            passed; only releases up to 0.9 write it
 //
 // alternative_names.hpp describes one more kind, which belongs to a type and not to a history, and
 // earlier_file.hpp one that belongs to a file.
@@ -18,15 +19,16 @@
 
 namespace varve::kladde::detail {
 
-inline constexpr std::string_view k_mark_prefix = "varve.";
-
 TypeTable with_mark(TypeTable table, std::string_view name);
+TypeTable with_version(TypeTable table, std::uint64_t version);
 // What a file stores at this position in the history.
 TypeTable versioned_schema(const History& history, std::size_t position);
 std::optional<std::uint64_t> version_in(const TypeTable& stored);
 // Fails with "unknown-version" if the history does not list the version.
 Result<std::size_t> position_of_version(const History& history, std::uint64_t version,
                                         const std::string& path);
-Fingerprint fingerprint_of_declared(const DeclaredType& type);
+// Whether the marks of a file without a version show that it has passed the step after this
+// position, and has not been converted back since.
+bool has_passed_step(const TypeTable& stored, const History& history, std::size_t position);
 
 }  // namespace varve::kladde::detail

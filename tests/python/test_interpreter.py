@@ -68,6 +68,17 @@ app.task(name="typed", typed=True)(lambda: None)
         self.assertEqual(done.stdout, "plain\n", done.stderr)
         self.assertIn("ImportError: typed=True needs pydantic", done.stderr)
 
+    def test_a_producer_loads_neither_the_native_module_nor_what_only_workers_need(self):
+        done = python("""
+import sys
+from varve.tasks import App, GiveUp, current_job
+App("jobs").task(name="plain")(lambda: None)
+print({"asyncio", "subprocess", "varve._varve"} & sys.modules.keys())
+import varve
+print(varve.Error("made here").exit_code, varve.__version__ == varve.version())
+""", self.scratch)
+        self.assertEqual(done.stdout, "set()\n70 True\n", done.stderr)
+
     def test_a_package_that_was_built_for_another_python_says_so(self):
         copy = self.scratch / "varve"
         shutil.copytree(pathlib.Path(varve.__file__).parent, copy,

@@ -28,16 +28,17 @@ if importlib.util.find_spec(f"{__name__}._varve") is None:
         f"{sys.version.split()[0]}); Varve needs Python 3.15, and after the quickstart, "
         "`source scripts/activate` selects it", name=__name__)
 
-from . import _arguments, _follow, _sql, _varve
-from ._damage import DamageWarning, _warn_caller, advise
-from ._follow import Batch
-from ._job_client import JobClient
-from ._jobs import Job, JobFailure, JobStore, Schedule
-from ._log import Consumer, LogReader, NumberedRecord, Position
-from ._numbered_log import LogRecord, NumberedLog, open_log
-from ._scan import Request, Scan, Source
-from ._sql import SqlResult, extension_path
-from ._varve import Error
+# A program that only enqueues jobs needs none of these, and so never loads the native module.
+lazy from . import _arguments, _follow, _sql, _varve
+lazy from ._damage import DamageWarning, _warn_caller, advise
+lazy from ._follow import Batch
+lazy from ._job_client import JobClient
+lazy from ._jobs import Job, JobFailure, JobStore, Schedule
+lazy from ._log import Consumer, LogReader, NumberedRecord, Position
+lazy from ._native import Error, __version__
+lazy from ._numbered_log import LogRecord, NumberedLog, open_log
+lazy from ._scan import Request, Scan, Source
+lazy from ._sql import SqlResult, extension_path
 
 __all__ = ["Error", "LogReader", "Position", "Scan", "Store", "VerifyReport", "Writer", "backup",
            "compact", "create", "formats", "open", "recover", "salvage", "seal", "version",
@@ -45,11 +46,6 @@ __all__ = ["Error", "LogReader", "Position", "Scan", "Store", "VerifyReport", "W
 __all__ += ["DamageWarning", "Job", "JobClient", "JobStore", "NumberedRecord", "Schedule"]
 __all__ += ["Batch", "Consumer", "JobFailure", "SqlResult", "extension_path", "repair", "restore"]
 __all__ += ["LogRecord", "NumberedLog", "open_log"]
-__version__ = _varve.version()
-
-for _name, _default in {"code": "io", "exit_code": 70, "path": "", "offset": 0, "length": 0,
-                        "unit": "", "reason": "", "expected": "", "actual": "", "errno": 0}.items():
-    setattr(Error, _name, _default)
 
 
 def version():
@@ -374,7 +370,8 @@ def salvage(path, target=None, format="", threads=0, *, max_loss=None, replace=F
     the copy takes the place of the store instead, and the original is kept at the path in
     report["detail"]["original"]; a clean store is left alone. With neither, or with `dry_run`,
     nothing is written. `max_loss` is a number of bytes, or text such as "64K" or "1%": if more or
-    an unknown amount would be lost, varve.Error is raised and nothing is written.
+    an unknown amount would be lost, varve.Error is raised and nothing is written. A queue holds
+    each job that may have run, until `varve job release`.
 
     `fill_from` names a backup, a directory of backups, a mirror or a plain copy, or is a list of
     them. Lost bytes are taken from there where the store proves them, and with `fill_unproven` also
@@ -431,11 +428,11 @@ def backup(path, target, format="", **options):
     return _keep_up("backup", path, format, target, **options)
 
 
-def restore(backup, target, *, replace=False, dry_run=False):
+def restore(backup, target, *, dry_run=False):
     """Makes the store `target` from a directory that `backup` wrote. It appears only if the copy
-    matches the backup's SHA-256 sums. `target` must be absent or an empty directory; with `replace`
-    it may be a store, which is then kept at the path in report["detail"]["original"]. With
+    matches the backup's SHA-256 sums. `target` must be absent or an empty directory; `repair` with
+    `restore` replaces a store. A queue holds its unfinished jobs until `varve job release`. With
     `dry_run`, nothing is written. Returns the report, schema varve.write/1."""
     if not os.fspath(target):
         raise ValueError("the target must not be empty")
-    return json.loads(_varve.restore(os.fsencode(backup), os.fsencode(target), replace, dry_run))
+    return json.loads(_varve.restore(os.fsencode(backup), os.fsencode(target), dry_run))

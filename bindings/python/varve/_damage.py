@@ -9,6 +9,7 @@ from types import FrameType
 from typing import Any
 
 from . import _varve
+from ._native import Error
 
 
 class DamageWarning(UserWarning):
@@ -32,7 +33,7 @@ def first_loss(path: str | bytes, findings: Iterable[dict[str, Any]]) -> _varve.
             place = os.path.join(place, finding["file"])
         unknown = finding["verdict"] == "unknown"
         advice = b"see `varve verify`" if unknown else _varve.damage_advice(os.fsencode(path))
-        error = _varve.Error(
+        error = Error(
             f"{place}: offset {finding['offset']}: {finding['code']}: {finding['message']}; "
             f"rows may be missing; {os.fsdecode(advice)}"
         )

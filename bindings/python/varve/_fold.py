@@ -18,6 +18,7 @@ import pyarrow
 import pyarrow.compute
 
 from . import _varve
+from ._native import Error
 from ._scan import _PARTITION_BYTES, _WHOLE_SEGMENTS, Scan, Source
 
 VERSIONS = ["create", "update", "create_resync"]
@@ -107,7 +108,7 @@ class Part:
         is_read = not self.scan._request.schema_only
         if is_read and _segments(self.scan)[0].get("rows") != self.sealed_rows:
             path = self.scan._source.shown_path()
-            error = _varve.Error(
+            error = Error(
                 f"{path}: the segment was sealed or compacted while the state was read; "
                 "create the frame again"
             )

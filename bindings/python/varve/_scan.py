@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _damage, _varve
 from ._arguments import pairs
+from ._native import Error
 
 # Annotations quote these names, so that inspect.signature needs none of the libraries.
 # ruff: noqa: UP037
@@ -53,8 +54,8 @@ class Source:
         except _varve.Error as error:
             if self.stays_open or error.exit_code != 66:
                 raise
-            gone = _varve.Error(f"{error}: the segment was removed after the scan was split; "
-                                "run the query again")
+            gone = Error(f"{error}: the segment was removed after the scan was split; "
+                         "run the query again")
             gone.code, gone.exit_code, gone.reason = "locked", 75, "changed-while-reading"
             gone.path = error.path
             raise gone from None

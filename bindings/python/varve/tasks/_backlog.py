@@ -76,10 +76,13 @@ class Backlog:
                     if reply["error"].get("kind") in _FINAL_KINDS:
                         job.log_loss()
         except BaseException as error:
-            for job in jobs:
-                job.problem = (str(error) if isinstance(error, Exception)
-                               else f"interrupted by {type(error).__name__}")
-            if not isinstance(error, Exception):
+            is_interruption = not isinstance(error, Exception)
+            for job in (job for job in jobs if not job.is_settled):
+                job.problem = (f"interrupted by {type(error).__name__}" if is_interruption
+                               else str(error))
+                if self.is_of_test:  # whose queue is never away
+                    job.log_loss()
+            if is_interruption:
                 raise
         finally:
             for job, reply in accepted:

@@ -151,6 +151,18 @@ template <class T>
 concept OmitsMember = HasMembers<T, 1> || (!std::is_aggregate_v<T> && is_template<T> &&
                                            outgrows<T>(std::add_pointer_t<FieldsOf<const T>>()));
 
+// Unlike is_template, this also finds a template with values as arguments, and a struct inside one.
+template <class T>
+constexpr bool is_templated() {
+  return std::string_view(__PRETTY_FUNCTION__).contains('<');
+}
+// Whether VARVE_KLADDE_CHECKED_STRUCT reports an omitted member by itself. Its check does not run
+// in a template, nor if it is given another struct's name.
+template <class T>
+concept ChecksItself =
+    !is_templated<T>() &&
+    std::same_as<decltype(&T::kladde_every_member_must_be_listed), void (*)(const T&)>;
+
 // The class that declares a member function; of an overloaded one, the overload that is not const.
 template <class Owner, class Returned>
 Owner* owner_of(Returned (Owner::*)());
@@ -263,9 +275,8 @@ void check_struct() {
     undeclared_derived_struct<T>();
   } else if constexpr (requires {
                          { owner_of(&T::kladde_is_checked) } -> std::same_as<T*>;
-                         requires OmitsMember<T>;
+                         requires !ChecksItself<T> && OmitsMember<T>;
                        }) {
-    // The macro's own check does not run in a template, nor if it is given another struct's name.
     unlisted_member<T>();
   }
 }

@@ -38,6 +38,8 @@ template <class T>
 struct Leaky { T kept; std::optional<string> lost; VARVE_KLADDE_CHECKED_STRUCT(Leaky, kept) };
 template <class T>
 struct Built { Built() {} T kept; string lost; VARVE_KLADDE_CHECKED_STRUCT(Built, kept) };
+template <int N>
+struct Sized { int kept; int lost; VARVE_KLADDE_CHECKED_STRUCT(Sized, kept) };
 struct NoCase {
   bool operator()(const string& a, const string& b) const {
     return strcasecmp(a.c_str(), b.c_str()) < 0;
@@ -54,7 +56,7 @@ VARVE_KLADDE_DECLARE(Foreign, kept)
 using Lossy = std::tuple<
     Progress, Foreign,
     std::vector<Customer>, InPadding, OnNothing, TwoBases, std::optional<Constructed>,
-    std::variant<int, Alternative>, Coloured, Counted, Pasted, Leaky<int>, Built<int>,
+    std::variant<int, Alternative>, Coloured, Counted, Pasted, Leaky<int>, Built<int>, Sized<3>,
     std::map<string, int, NoCase>, std::set<int, ByTens>,
     std::unordered_map<int, int, Hash, SameTens>, std::unordered_set<int, Hash, SameSign>,
     std::map<std::int64_t, int, std::less<short>>, std::multimap<int, int>,
@@ -157,7 +159,7 @@ EXPECTED = {
         "OnNothing",
         "TwoBases",
     ],
-    "unlisted_member": ["Built", "Leaky", "Pasted"],
+    "unlisted_member": ["Built", "Leaky", "Pasted", "Sized"],
     "undeclared_member": ["Foreign"],
     "container_with_members": ["Coloured", "Counted"],
     "own_key_comparison": ["ByTens", "NoCase", "SameSign", "SameTens", "std::less"],

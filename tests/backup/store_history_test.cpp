@@ -9,6 +9,7 @@
 
 #include "base/checksum.hpp"
 #include "base/note_text.hpp"
+#include "engine/backup/catalogue_check.hpp"
 #include "engine/replace/event_journal.hpp"
 #include "store/backup/store_backups.hpp"
 #include "tests/backup/backed_up_store.hpp"
@@ -166,6 +167,21 @@ TEST(LegacyNotes, OnlyVarvesOwnNamesAreOriginals) {
     done(store.disk.add_directory(std::string("/data/") + name));
     EXPECT_EQ(store.since(backup).cause, cause) << name;
   }
+}
+
+TEST(LegacyNotes, TheTwoTimesOfAnOldCatalogueAreEvents) {
+  StoreWithHistory store("jss");
+  const std::string backup = store.night();
+  EXPECT_FALSE(base::as_text(store.disk.get(backup + "/backup.json").value()).contains("_last_"));
+  done(store.disk.put(backup + "/backup.json", base::as_bytes(R"({"schema":"varve.backup/1",
+      "format":"jss","store":"store","files":[],"origin":"/data/store","origin_birth":7,
+      "origin_last_repair":"20300101T000000Z","origin_last_lossless_repair":"20300202T000000Z"})")));
+  const auto events = model::read_catalogue(store.disk, backup).value().history.events;
+  ASSERT_EQ(events.size(), 2U);
+  EXPECT_EQ(events[0].id, "20300101T000000Z");
+  EXPECT_EQ(events[0].loss, Event::Loss::unknown);
+  EXPECT_EQ(events[1].loss, Event::Loss::none);
+  EXPECT_EQ(events[1].birth, 7U);
 }
 
 TEST(LegacyNotes, CountOnlyForTheFilesThatTheyName) {

@@ -76,7 +76,7 @@ Json list_json(const io::Permissions& list) {
 Json access_json(const CopyRequest& request, const AccessByPath& known) {
   Json out = Json::array();
   for (const auto& [path, access] : known) {
-    // Release 0.6 restores the mode alone, so that must be safe without the list.
+    // The mode may be restored alone, so it must be safe without the list.
     Json entry = Json::object();
     entry.set("entry", request.single_file || path == "." ? std::string() : path)
         .set("user", access.user)
@@ -102,17 +102,7 @@ void add_history(const StoreHistory& history, Json& catalogue) {
   };
   Json::Array parts = {part_json(history)};
   std::ranges::transform(history.tenants, std::back_inserter(parts), part_json);
-  // Release 0.6 reads these two instead.
-  std::string lossy_time;
-  std::string lossless_time;
-  for (const StoreEvent& event : history.events) {
-    (event.loss == StoreEvent::Loss::none ? lossless_time : lossy_time) =
-        time_in_name(event.time_us);
-  }
-  catalogue.set("origin_birth", history.birth)
-      .set("origin_last_repair", lossy_time)
-      .set("origin_last_lossless_repair", lossless_time)
-      .set("history", std::move(parts));
+  catalogue.set("origin_birth", history.birth).set("history", std::move(parts));
 }
 
 std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,

@@ -242,6 +242,7 @@ void group_commit(bench::Runner& runner, const std::string& directory) {
   tay::JobStoreOptions options;
   options.rotation_bytes = tay::k_max_sealed_bytes;
   options.budgets = bench::no_budgets();
+  options.format_version = 1;
   auto store = tay::JobStore::create(io::posix_file_system(), directory + "/shared", options);
   must(store.has_value(), "create");
   tay::JobDefinition work;

@@ -86,9 +86,7 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "usage: example_tay_worker DIRECTORY JOBS\n");
     return 64;
   }
-  tay::JobStoreOptions options;
-  options.salvage_torn_tail = true;  // a kill can cut a write short
-  auto store = tay::JobStore::open_or_create(io::posix_file_system(), argv[1], options);
+  auto store = tay::JobStore::open_or_create(io::posix_file_system(), argv[1]);
   if (!store) {
     return complain(store.error());
   }

@@ -45,12 +45,12 @@ struct JobStoreOptions {
   // with `invalid_transition`.
   bool enforce_timeouts = false;
   // If the log ends in an incomplete record or footer and nothing else is wrong, open() replaces
-  // the store with a salvaged copy, as `varve salvage --replace` does; see
-  // JobStore::original_path(). The caller accepts that the incomplete record was never
-  // acknowledged.
-  bool salvage_torn_tail = false;
+  // the store with a copy that lacks those bytes, and keeps the original; see
+  // JobStore::original_path(). No job is held. A log that lacks records which were synced is
+  // refused either way.
+  bool salvage_torn_tail = true;
   // What create() makes: 1 for Store v1, 2 for Store v2. open() accepts both.
-  unsigned format_version = 1;
+  unsigned format_version = 2;
   // Store v2: how long a job is kept after it ends; at least a minute, or k_keep_forever. It is
   // stored by create() and by each compaction. Unset: the store's own, and for ever in a new one.
   std::optional<std::chrono::minutes> retention = std::nullopt;
@@ -155,7 +155,8 @@ class JobStore {
   // Of any job that has not ended, running or not.
   Result<JobInfo> cancel(const JobId& id);
   // Makes a job available at once: a retryable one now instead of later, a discarded one anew from
-  // its first attempt.
+  // its first attempt. Refused with `still_running` while a worker on the socket may still run its
+  // function.
   Result<JobInfo> retry(const JobId& id);
   // Makes every scheduled and retryable job available whose time has come; gives their number.
   Result<std::uint64_t> make_due_available();

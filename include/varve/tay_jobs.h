@@ -47,17 +47,18 @@ typedef enum varve_job_outcome {
 /* See JobStoreOptions in varve/tay.hpp for the details of each member. */
 typedef struct varve_job_store_options {
   size_t size;
-  unsigned format_version;      /* of a new store: 1 (the default) or 2 */
+  unsigned format_version;      /* of a new store: 1, or 2 (the default) */
   uint64_t retention_minutes;   /* Store v2: how long an ended job is kept; 0: the store's own */
   uint64_t compact_after_bytes; /* Store v2: growth that triggers a compaction; 0: the default */
   int no_sync;                  /* changes survive a killed process, but not a power cut */
   int crash_counts_as_attempt;
   int enforce_timeouts;
-  int salvage_torn_tail;
+  int salvage_torn_tail;  /* has no effect; see refuse_torn_tail */
   uint64_t retained_jobs; /* budgets of the live jobs; 0: the default */
   uint64_t retained_bytes;
   uint64_t retained_nodes;
   uint64_t backlog_bytes;
+  int refuse_torn_tail; /* fail instead of salvaging a write that a crash cut short. Since 0.10. */
 } varve_job_store_options;
 
 typedef struct varve_job_definition {

@@ -98,19 +98,23 @@ int main(int argc, char** argv) {
   varve_job_store_close(store);
 
   snprintf(path, sizeof path, "%s/cut", argv[1]);
-  check_ok(varve_job_store_create(path, NULL, &store, &error), &error, "create a Store v1");
+  const varve_job_store_options strict = {
+      .size = sizeof strict, .format_version = 1, .refuse_torn_tail = 1};
+  check_ok(varve_job_store_create(path, &strict, &store, &error), &error, "create a Store v1");
   varve_job_store_close(store);
   char segment[4200];
   snprintf(segment, sizeof segment, "%s/segments/00000000000000000001.tay", path);
   FILE* file = fopen(segment, "a");
   CHECK(file != NULL && fputc('T', file) == 'T' && fclose(file) == 0);
-  CHECK(varve_job_store_open(path, NULL, &store, &error) == VARVE_TORN &&
-        strstr(error->text, "salvage_torn_tail in varve_job_store_options") != NULL);
+  CHECK(varve_job_store_open(path, &strict, &store, &error) == VARVE_TORN &&
+        strstr(error->text, "refuse_torn_tail in varve_job_store_options") != NULL);
   varve_error_free(error);
   error = NULL;
+  check_ok(varve_job_store_open(path, NULL, &store, &error), &error, "salvage the torn tail");
+  varve_job_store_close(store);
 
   snprintf(path, sizeof path, "%s/more", argv[1]);
-  check_ok(varve_job_store_open_or_create(path, &options, &store, &error), &error, "new");
+  check_ok(varve_job_store_open_or_create(path, NULL, &store, &error), &error, "new");
   CHECK(varve_job_store_listen(store, NULL, 0666, NULL) == VARVE_INVALID_ARGUMENT);
   const varve_job_schedule often = {.size = sizeof often, .job = &mail, .every_ms = 1};
   check_ok(varve_job_store_schedule(store, "often", &often, &error), &error, "schedule");

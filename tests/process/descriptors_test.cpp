@@ -158,6 +158,7 @@ TEST(FewDescriptorsAtANewSegment, RefuseOnlyTheJobThatNeedsIt) {
   }
   const ScratchDirectory scratch;
   tay::JobStoreOptions options;
+  options.format_version = 1;
   options.rotation_bytes = 17 << 20;
   const auto jobs =
       tay::JobStore::create(io::posix_file_system(), scratch / "jobs", options).value();

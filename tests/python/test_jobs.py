@@ -184,7 +184,9 @@ class Jobs(unittest.TestCase):
         self.store.close()
         (segment,) = self.path.glob("epochs/*/segments/*.tay")
         os.truncate(segment, segment.stat().st_size - 9)
-        self.assertRaisesRegex(varve.Error, "salvage_torn_tail=True", varve.JobStore, self.path)
+        (self.path / ".varve-end").unlink()  # which shows that no crash cut the record
+        self.assertRaisesRegex(varve.Error, "salvage_torn_tail=True", varve.JobStore, self.path,
+                               salvage_torn_tail=False)
         program = pages.block("README.md", "Run a job queue", "python")
         self.path.with_name("hello.py").write_text(program.replace("timeout=10", "timeout=100"))
         package = {"PYTHONPATH": str(pathlib.Path(varve.__file__).parents[1])}

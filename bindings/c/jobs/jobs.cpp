@@ -88,7 +88,7 @@ Result<tay::JobStoreOptions> native_job_options(const varve_job_store_options* g
   out.durability = options.no_sync != 0 ? tay::Durability::write : tay::Durability::sync;
   out.crash_counts_as_attempt = options.crash_counts_as_attempt != 0;
   out.enforce_timeouts = options.enforce_timeouts != 0;
-  out.salvage_torn_tail = options.salvage_torn_tail != 0;
+  out.salvage_torn_tail = options.refuse_torn_tail == 0;
   c::set_if_given(out.budgets.retained_jobs, options.retained_jobs);
   c::set_if_given(out.budgets.retained_bytes, options.retained_bytes);
   c::set_if_given(out.budgets.retained_nodes, options.retained_nodes);
@@ -134,7 +134,7 @@ varve_code open_job_store(const char* path, const varve_job_store_options* optio
     VARVE_ASSIGN(const tay::JobStoreOptions native, native_job_options(options));
     VARVE_ASSIGN(auto jobs,
                  tay::with_torn_tail_remedy(open(io::posix_file_system(), path, native),
-                                            "set salvage_torn_tail in varve_job_store_options"));
+                                            "clear refuse_torn_tail in varve_job_store_options"));
     *store = new varve_job_store{std::move(jobs), std::stop_source()};
     return {};
   });

@@ -55,7 +55,7 @@ tay::JobStoreOptions job_store_options(const std::map<std::string, std::uint64_t
   };
   tay::JobStoreOptions out;
   out.format_version =
-      static_cast<unsigned>(std::min<std::uint64_t>(number("format_version", 1), 3));
+      static_cast<unsigned>(std::min<std::uint64_t>(number("format_version", 2), 3));
   if (numbers.contains("retention_minutes")) {
     out.retention = std::chrono::minutes(static_cast<std::int64_t>(number("retention_minutes", 0)));
   }
@@ -65,7 +65,7 @@ tay::JobStoreOptions job_store_options(const std::map<std::string, std::uint64_t
   out.durability = number("sync", 1) != 0 ? tay::Durability::sync : tay::Durability::write;
   out.crash_counts_as_attempt = number("crash_counts_as_attempt", 0) != 0;
   out.enforce_timeouts = number("enforce_timeouts", 0) != 0;
-  out.salvage_torn_tail = number("salvage_torn_tail", 0) != 0;
+  out.salvage_torn_tail = number("salvage_torn_tail", 1) != 0;
   out.budgets.retained_jobs = number("retained_jobs", out.budgets.retained_jobs);
   out.budgets.retained_bytes = number("retained_bytes", out.budgets.retained_bytes);
   out.budgets.retained_nodes = number("retained_nodes", out.budgets.retained_nodes);

@@ -157,11 +157,11 @@ class JobStore(Schedules):
     are those of the C++ JobStoreOptions; see docs/reference/embedded-queue.md."""
 
     def __init__(self, path: str | bytes | os.PathLike[str], *, create: bool = False,
-                 format_version: int = 1,
+                 format_version: int = 2,
                  retention: datetime.timedelta | Literal["infinity"] | None = None,
                  compact_after_bytes: int | None = None, sync: bool = True,
                  crash_counts_as_attempt: bool = False, enforce_timeouts: bool = False,
-                 salvage_torn_tail: bool = False, retained_jobs: int | None = None,
+                 salvage_torn_tail: bool = True, retained_jobs: int | None = None,
                  retained_bytes: int | None = None, retained_nodes: int | None = None,
                  backlog_bytes: int | None = None, exist_ok: bool = False) -> None:
         options = {
@@ -177,11 +177,10 @@ class JobStore(Schedules):
         self._native = _varve.JobStore(os.fsencode(path), create, given)
 
     @classmethod
-    def open_or_create(cls, path: str | bytes | os.PathLike[str], *, format_version: int = 2,
-                       **options: Any) -> JobStore:
+    def open_or_create(cls, path: str | bytes | os.PathLike[str], **options: Any) -> JobStore:
         """Opens the store, or creates it if `path` is missing, an empty directory, or what an
         interrupted creation left. `options` are those of the constructor."""
-        return cls(path, create=True, exist_ok=True, format_version=format_version, **options)
+        return cls(path, create=True, exist_ok=True, **options)
 
     def listen(self, socket_path: str | os.PathLike[str] | None = None, *,
                mode: int = 0o600, fair_queues: bool = False, isolate_crashes: bool = False,

@@ -34,6 +34,7 @@ class Salvage : public ::testing::Test {
   }
   JobStoreOptions plain_options() {
     JobStoreOptions options;
+    options.format_version = 1;
     options.environment = &environment;
     return options;
   }

@@ -146,7 +146,9 @@ TEST(ViewScan, FiltersAndOrder) {
 TEST(ViewScan, SequencesAreFoundInSegmentsOutOfOrder) {
   const varve::test::ScratchDirectory scratch;
   const std::string path = (scratch / "jobs").string();
-  auto store = JobStore::create(io::posix_file_system(), path, {});
+  JobStoreOptions options;
+  options.format_version = 1;
+  auto store = JobStore::create(io::posix_file_system(), path, options);
   ASSERT_TRUE(store) << store.error().text();
   JobDefinition job;
   job.worker_key = "w";

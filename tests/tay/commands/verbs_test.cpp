@@ -93,6 +93,7 @@ TEST_F(Verbs, CatIntoAppendGivesTheSameBytes) {
 TEST_F(Verbs, ThePythonReaderAcceptsWhatTheJobStoreWrote) {
   io::FixedEnvironment environment(1'704'067'200'000'000'000, 1'000'000, 7);
   JobStoreOptions options;
+  options.format_version = 1;
   options.environment = &environment;
   for (int run = 0; run < 3; ++run) {
     auto store = run == 0 ? JobStore::create(files_, path("jobs"), options)

@@ -26,8 +26,12 @@ TEST(ExampleWorker, RestartsAfterACutWrite) {
   const varve::test::ScratchDirectory scratch;
   const std::string store = (scratch / "jobs").string();
   ASSERT_EQ(varve::test::run_command({worker, store, "30"}).exit_code, 0);
-  std::filesystem::resize_file(store + "/segments/" + segment_name(1), 4096);
-  EXPECT_TRUE(JobStore::open(io::posix_file_system(), store)
+  const auto epoch = std::filesystem::directory_iterator(store + "/epochs")->path();
+  std::filesystem::resize_file(epoch / "segments" / segment_name(1), 4096);
+  std::filesystem::remove(store + "/.varve-end");
+  JobStoreOptions strict;
+  strict.salvage_torn_tail = false;
+  EXPECT_TRUE(JobStore::open(io::posix_file_system(), store, strict)
                   .error()
                   .message.ends_with("JobStoreOptions::salvage_torn_tail"));
   const auto again = varve::test::run_command({worker, store, "30"});

@@ -23,6 +23,7 @@ class JobStoreTest : public ::testing::Test {
  protected:
   void SetUp() override {
     options.environment = &environment;
+    options.format_version = 1;
     auto made = JobStore::create(files, k_root, options);
     ASSERT_TRUE(made) << made.error().text();
     store = *std::move(made);
@@ -526,14 +527,16 @@ TEST_F(JobStoreTest, RefusesEachJobOfABatchAfterAFailedSeal) {
   EXPECT_EQ(store->insert_all(invalid).value().front().error().reason, "invalid_definition");
 }
 
-TEST_F(JobStoreTest, SalvagesATornTailOnlyWhenAsked) {
+TEST_F(JobStoreTest, SalvagesATornTailUnlessThatIsRefused) {
   ASSERT_TRUE(store->insert(id(1), job()));
   ASSERT_TRUE(store->insert(id(2), job()));
   store.reset();
   ASSERT_TRUE(files.set_size(segment_path(1), files.get(segment_path(1)).value().size() - 5));
   const Bytes torn = files.get(segment_path(1)).value();
-  EXPECT_EQ(JobStore::open(files, k_root, options).error().code, ErrorCode::torn);
-  options.salvage_torn_tail = true;
+  ASSERT_TRUE(files.erase(std::string(k_root) + "/.varve-end"));
+  JobStoreOptions strict = options;
+  strict.salvage_torn_tail = false;
+  EXPECT_EQ(JobStore::open(files, k_root, strict).error().code, ErrorCode::torn);
   reopen();
   EXPECT_EQ(store->original_path(), std::string(k_root) + ".before-salvage-20240101T000000Z");
   EXPECT_EQ(files.get(store->original_path() + "/segments/" + segment_name(1)).value(), torn);
@@ -547,7 +550,6 @@ TEST_F(JobStoreTest, DoesNotSalvageAStoreWithOtherFaults) {
   ASSERT_TRUE(store->insert(id(1), job()));
   store.reset();
   const Bytes whole = files.get(segment_path(1)).value();
-  options.salvage_torn_tail = true;
   const auto refusal_of_empty_record = [&](std::uint8_t type) {
     Bytes bytes = whole;
     EXPECT_FALSE(encode_record(type, 1, 2, {}, bytes));

@@ -25,6 +25,7 @@ io::simulated::Image two_segments() {
   io::SimulatedFileSystem files;
   io::FixedEnvironment environment;
   JobStoreOptions options;
+  options.format_version = 1;
   options.environment = &environment;
   auto store = JobStore::create(files, k_root, options);
   EXPECT_TRUE(store);
@@ -39,6 +40,7 @@ io::simulated::Image two_segments() {
     }
   }
   store->reset();
+  EXPECT_TRUE(files.erase(std::string(k_root) + "/.varve-end"));  // the format alone is judged
   files.settle();
   return files.image();
 }

@@ -160,7 +160,6 @@ TEST_F(NewerData, ASalvageRemovesOnlyAnUnfinishedWrite) {
     append(path, ByteSpan(record_with_byte(3, k_record_flags_at, 0)).first(10));
     EXPECT_EQ(findings_on(path), has_flags ? "torn: newer torn" : "torn: torn newer");
     JobStoreOptions options;
-    options.salvage_torn_tail = true;
     EXPECT_EQ(JobStore::open(io::posix_file_system(), path, options).error().code,
               ErrorCode::unsupported);
     EXPECT_EQ(salvage(path).value().lost.bytes, 10U);

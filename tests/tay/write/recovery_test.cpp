@@ -14,6 +14,7 @@ class Recovery : public ::testing::Test {
   // Two jobs, whose records are read in more than one piece.
   void SetUp() override {
     JobStoreOptions options;
+    options.format_version = 1;
     options.environment = &environment;
     auto store = JobStore::create(files, k_root, options);
     ASSERT_TRUE(store) << store.error().text();

@@ -129,6 +129,7 @@ class Containers(Access):
         self.job("add", "--worker", "cut")
         (segment,) = self.directory.glob("jobs/epochs/e-*/segments/*2.tay")
         os.truncate(segment, segment.stat().st_size - 5)
+        (segment.parents[3] / ".varve-end").unlink()  # as if the record was never synced
         self.stop(self.serve())  # which salvages the store within its mount point
         self.assertFalse(self.inner.exists())
         self.assertEqual([job["args"] for job in self.listed("list")], [{"name": "shell"}])

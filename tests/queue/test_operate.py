@@ -170,6 +170,7 @@ class Operate(Served):
         self.stop()
         (segment,) = self.directory.glob("jobs/epochs/*/segments/*.tay")
         os.truncate(segment, segment.stat().st_size - 9)
+        (segment.parents[3] / ".varve-end").unlink()  # as if the record was never synced
         self.assertIn("varve repair", self.job("add", "--worker", "w", code=1))
         self.assertIn("leave out --no-salvage",
                       self.job("serve", "--socket", self.socket, "--no-salvage", code=1))

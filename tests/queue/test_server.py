@@ -114,6 +114,7 @@ class Server(Served):
         self.server.wait()
         (segment,) = self.directory.glob("jobs/epochs/*/segments/*")
         os.truncate(segment, segment.stat().st_size - 5)
+        (segment.parents[3] / ".varve-end").unlink()  # as if the record was never synced
         self.varve("job", "serve", self.store, "--socket", self.socket, "--no-salvage", code=1)
         self.serve()
         self.await_log("the original is")

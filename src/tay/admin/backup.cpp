@@ -52,7 +52,7 @@ Result<void> add_tree(io::FileSystem& files, const std::string& path, bool busy,
   using model::Treatment;
   const auto rule = [busy, has_history](const model::TreeEntry& entry) -> Treatment {
     const bool is_own = is_history(entry.path) || entry.path == k_lock_name;
-    if (is_own && has_history) {
+    if ((is_own && has_history) || (entry.path == k_durable_end_name && entry.is_file())) {
       return {Treatment::handled};
     }
     if ((busy && is_staging_name(entry.name)) || (!is_own && is_side_stage(entry.path))) {
@@ -68,6 +68,15 @@ Result<void> add_tree(io::FileSystem& files, const std::string& path, bool busy,
     out.detail.set("not_copied", std::uint64_t{out.left_behind.size()});
   }
   return {};
+}
+
+// The note as it was before the log was listed, so that the copy has every record up to it unless
+// the store has lost some.
+void add_durable_end(const DurableEnd& noted, model::CopyRequest& out) {
+  Bytes bytes;
+  encode_durable_end(noted, 0, bytes);
+  out.members.push_back({std::string(k_durable_end_name), bytes.size(),
+                         std::string(base::as_text(bytes)), std::nullopt});
 }
 
 void warn_of_copied_damage(model::CopyRequest& out) {
@@ -150,6 +159,9 @@ Result<WriteReport> backup_once(io::FileSystem& files, const std::string& path,
   copy.detail.set("lock", busy                                 ? "busy"
                           : snapshot && snapshot->lock_missing ? "existing_root_or_lock_missing"
                                                                : "free");
+  if (snapshot && snapshot->durable_end) {
+    add_durable_end(*snapshot->durable_end, copy);
+  }
   bool has_history = false;
   if (busy) {
     VARVE_ASSIGN(has_history, add_what_is_whole(files, path, request.threads, copy));

@@ -452,10 +452,10 @@ class EpochSalvage {
     VARVE_TRY(tree_->sync());
     VARVE_TRY(survey_.terms.write(*snapshot_.root, *root_));
     VARVE_TRY(holds.empty() ? root_->sync() : write_holds(*root_, holds));
-    return check_new_store(files);
+    return check_and_note_end(files);
   }
 
-  Result<void> check_new_store(io::FileSystem& files) const {
+  Result<void> check_and_note_end(io::FileSystem& files) const {
     VARVE_ASSIGN(const Snapshot written, take_snapshot(files, output_->store_path(), k_no_limit));
     VARVE_ASSIGN(const Examination again,
                  examine(written, {.threads = options_.threads, .budgets = options_.budgets}));
@@ -472,7 +472,11 @@ class EpochSalvage {
       return fail(ErrorCode::damaged, "salvage_check",
                   "the new store does not contain what was written", output_->store_path());
     }
-    return {};
+    if (!snapshot_.durable_end) {
+      return {};
+    }
+    return create_end_note(*root_,
+                           end_of_segments(manifest_.store_id, manifest_.epoch_id, again.segments));
   }
 
   const Snapshot& snapshot_;
@@ -511,7 +515,7 @@ model::Treatment salvage_treatment(const Snapshot& snapshot, const model::TreeEn
   if (is_in(snapshot.listing.staging) || is_side_stage(entry.path)) {
     return {Treatment::leave, "temporary"};
   }
-  if (is_own) {
+  if (is_own || (entry.path == k_durable_end_name && entry.is_file())) {
     return {Treatment::handled};
   }
   // A salvage writes the holds again, for the jobs that it keeps, and the rest of damaged terms.
@@ -546,7 +550,8 @@ bool lacks_segment_bytes(const Snapshot& snapshot, const Examination& found) {
   const bool is_cut = std::ranges::any_of(found.segments, [&](const Segment& segment) {
     return !segment.footer && &segment != &found.segments.back();
   });
-  return lacks_last_segment(snapshot) || lacks_segment_before_end(snapshot, found) ||
+  return found.lacks_durable_end || lacks_last_segment(snapshot) ||
+         lacks_segment_before_end(snapshot, found) ||
          has_problem("zero_byte_segment missing_history base_segment_size") ||
          (found.totals.lost != 0 && (is_cut || has_problem("noncontiguous_ids")));
 }

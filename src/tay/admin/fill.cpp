@@ -250,10 +250,10 @@ struct QueueFillRules final : model::LogFillRules {
     return finding.code == "mismatch_segment_crc" || finding.code == "store_id";
   }
   std::string_view blind_spots() const override {
-    return "A queue cannot show that its newest records, its policies, its locks or its holds were "
-           "deleted. Jobs then vanish or run again, and paused or limited queues run at full "
-           "speed; `varve "
-           "job policy` prints the policies that remain.";
+    return "A queue cannot show that its policies, its locks or its holds were deleted, or its "
+           "newest "
+           "records together with .varve-end. Jobs then vanish or run again, and paused or limited "
+           "queues run at full speed; `varve job policy` prints the policies that remain.";
   }
 };
 

@@ -192,7 +192,8 @@ void SalvageImpact::find_holes() {
     }
     next = std::max(next, end);
   }
-  is_end_lost_ = lacks_last_segment(snapshot_) || lacks_segment_before_end(snapshot_, found_);
+  is_end_lost_ = found_.lacks_durable_end || lacks_last_segment(snapshot_) ||
+                 lacks_segment_before_end(snapshot_, found_);
   is_end_doubtful_ = !found_.segments.empty() && found_.segments.back().footer;
   for (const Segment& segment : std::views::reverse(found_.segments)) {
     const std::uint64_t end = segment.runs.empty() ? k_header_bytes : segment.runs.back().end;
@@ -410,7 +411,7 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
         model::consequence_of(
             "end_unfinished", Bound::at_least, 0,
             "the log ends as after a crash, which loses no acknowledged change; if something else "
-            "shortened it, jobs may vanish, or run again unless you pass --hold"));
+            "shortened it, jobs may be lost"));
   }
   offer_other_ways(may_hold, is_renumbered, report);
   if (is_renumbered) {

@@ -200,7 +200,11 @@ class Salvage {
       return fail(ErrorCode::damaged, "salvage_check",
                   "the new store does not contain what was written", output_->store_path());
     }
-    return {};
+    if (!snapshot_.durable_end) {
+      return {};
+    }
+    return create_end_note(again.owner.root(),
+                           end_of_segments(again.facts.store_id, {}, again.facts.segments));
   }
 
   Result<void> look_at_markers() {
@@ -364,6 +368,7 @@ Result<LogWriterOptions> options_of(const SalvageRequest& request) {
   VARVE_ASSIGN(LogWriterOptions out, requested_options(writing));
   out.budgets = unlimited(out.budgets);
   out.durability = Durability::write;  // one sync of all of it, before it gets its name
+  out.notes_end = false;               // end_store() does
   return out;
 }
 

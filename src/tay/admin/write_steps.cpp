@@ -35,6 +35,7 @@ Result<LogWriterOptions> requested_options(const WriteRequest& request) {
   VARVE_ASSIGN(const ReadBudgets budgets, read_budgets(request.options));
   out.budgets = budgets.budgets;
   out.threads = request.threads;
+  out.notes_end = true;
   out.environment =
       request.environment != nullptr ? request.environment : &io::system_environment();
   VARVE_ASSIGN(out.rotation_bytes,

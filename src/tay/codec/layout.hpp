@@ -15,6 +15,7 @@ inline constexpr std::uint64_t k_u64_max = std::numeric_limits<std::uint64_t>::m
 inline constexpr std::uint64_t k_time_max = k_u64_max >> 1;
 
 // Section 3: the data directory.
+inline constexpr std::string_view k_durable_end_name = ".varve-end";  // see read/durable_end.hpp
 inline constexpr std::string_view k_errors_name = ".varve-errors";  // see queue/files/error_log.hpp
 inline constexpr std::string_view k_errors_stage_name = ".varve-errors.tmp";
 inline constexpr std::string_view k_policies_name =

@@ -208,7 +208,8 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
 Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
                                                       const std::string& path,
                                                       const WriteRequest& request) {
-  VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
+  VARVE_ASSIGN(LogWriterOptions options, requested_options(request));
+  options.notes_end = false;  // it writes the format alone, and an older note stays valid
   const bool unchecked = request.options.contains("unchecked");
   VARVE_ASSIGN(Candidate candidate,
                recovered(files, path, options, unchecked ? Replayed::nothing : Replayed::jobs));

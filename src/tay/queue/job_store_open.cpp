@@ -36,6 +36,7 @@ LogWriterOptions writer_options(const JobStoreOptions& options) {
   LogWriterOptions out;
   out.durability = options.durability;
   out.rotation_bytes = options.rotation_bytes;
+  out.notes_end = true;
   out.budgets = options.budgets;
   out.threads = options.threads;
   out.environment = options.environment;

@@ -94,6 +94,21 @@ void judge_for_engine(const Snapshot& snapshot, const ExamineRequest& request, E
   }
 }
 
+// Any other fault than a torn tail may itself be why the last records were not found.
+void judge_durable_end(const Snapshot& snapshot, const std::function<void(Refusal)>& refuse,
+                       Examination& out) {
+  const DurableEnd found =
+      end_of_segments(snapshot.store_id.value_or(Id{}),
+                      snapshot.v2 ? snapshot.v2->current.epoch_id : Id{}, out.segments);
+  auto cut = check_durable_end(snapshot.durable_end, found, snapshot.segments_prefix);
+  out.lacks_durable_end = cut.has_value();
+  if (cut && (!out.first || out.first->kind == RefusalKind::incomplete_tail)) {
+    out.first.reset();  // the tail is cut, not torn
+    out.first_fault.reset();
+    refuse(*std::move(cut));
+  }
+}
+
 // Loads the checkpoint, if the epoch has one.
 Result<EpochPlan> begin_epoch(const Snapshot& snapshot, const ExamineRequest& request,
                               const std::function<void(Refusal)>& refuse, Examination& out) {
@@ -273,6 +288,7 @@ Result<Examination> examine(const Snapshot& snapshot, const ExamineRequest& requ
     out.totals = walked.totals;
     out.totals.unknown += unknown_end;
   }
+  judge_durable_end(snapshot, refuse, out);
   if (snapshot.v2 && request.policy == Policy::report) {
     check_base_coordinates(snapshot, out.segments, refuse);
   }

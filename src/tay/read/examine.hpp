@@ -41,7 +41,8 @@ struct Examination {
   IndexFiles index_files;
   // The segments of older epochs that the index points into, named by their path below the root.
   std::vector<Segment> older;
-  bool engine_refuses = false;  // see ExamineRequest::warned
+  bool lacks_durable_end = false;  // see read/durable_end.hpp
+  bool engine_refuses = false;     // see ExamineRequest::warned
 
   Verdict verdict() const {
     if (first) {

@@ -144,6 +144,7 @@ Result<Snapshot> take_snapshot_once(io::FileSystem& files, const std::string& pa
   Snapshot out;
   out.path = path;
   VARVE_ASSIGN(out.root, files.open_directory(path));
+  VARVE_ASSIGN(out.durable_end, read_durable_end(*out.root));
   VARVE_ASSIGN(out.listing, list_store(*out.root, entry_limit, false, out.segments_directory));
   out.segments = segments_of(out.listing);
   if (out.segments_directory) {

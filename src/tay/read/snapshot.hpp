@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "io/file_pins.hpp"
+#include "tay/read/durable_end.hpp"
 #include "tay/read/log_pass.hpp"
 #include "varve/file_system.hpp"
 #include "varve/finding.hpp"
@@ -36,6 +37,7 @@ struct Snapshot {
   std::vector<Marker> markers;
   const Marker* marker(std::string_view name) const;
   std::optional<Id> store_id;
+  std::optional<DurableEnd> durable_end;  // as it was noted before the listing
   // All that is wrong before any segment is opened, in the order of the specification.
   std::vector<Refusal> problems;
   std::shared_ptr<const V2State> v2;  // of a Store v2

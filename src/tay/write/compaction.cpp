@@ -38,7 +38,9 @@ Result<void> LogWriter::enter_epoch(io::StagedFile& current, const PhysicalFacts
   earlier_bytes_ = facts.segment_bytes() - size_;
   written_sequence_ = facts.totals.next_sequence;
   plan_from_here();
-  return check_place(size_);
+  VARVE_TRY(check_place(size_));
+  note_durable_end();
+  return {};
 }
 
 std::uint64_t LogWriter::base_bytes() const {

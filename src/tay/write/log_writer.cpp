@@ -60,6 +60,13 @@ void LogWriter::plan_from_here() {
   planned_earlier_bytes_ = earlier_bytes_;
 }
 
+void LogWriter::note_durable_end() {
+  if (options_.notes_end && !unsynced_) {
+    end_note_.update(owner_.root(), {header_.store_id, manifest_ ? manifest_->epoch_id : Id{},
+                                     header_.segment_id, written_sequence_ - 1});
+  }
+}
+
 std::uint64_t LogWriter::history_bytes() const { return planned_earlier_bytes_ + planned_size_; }
 
 ByteSpan LogWriter::waiting_from(std::uint64_t segment_id, std::uint64_t offset) const {
@@ -225,6 +232,7 @@ Result<void> LogWriter::write_run(const Run& run, std::size_t end, bool sync) {
   size_ += bytes.size();
   count_ += run.count;
   written_sequence_ += run.count;
+  note_durable_end();
   return {};
 }
 
@@ -255,7 +263,9 @@ Result<void> LogWriter::sync() {
   return guarded([&]() -> Result<void> {
     VARVE_TRY(active_->sync());
     unsynced_ = false;
-    return check_place(size_);
+    VARVE_TRY(check_place(size_));
+    note_durable_end();
+    return {};
   });
 }
 

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "io/publish.hpp"
+#include "tay/write/end_note.hpp"
 #include "tay/write/recovery.hpp"
 
 namespace varve::tay {
@@ -25,6 +26,7 @@ struct LogWriterOptions {
   Budgets budgets;
   unsigned threads = 1;                    // of the looks at the whole store around a rotation
   io::Environment* environment = nullptr;  // null: the system's
+  bool notes_end = false;                  // after each sync; see read/durable_end.hpp
 };
 
 // Milliseconds since 1970, as the format stores times.
@@ -138,6 +140,7 @@ class LogWriter {
   Result<void> adopt(std::unique_ptr<io::File> file, const Segment& segment);
   Result<void> enter_epoch(io::StagedFile& current, const PhysicalFacts& facts, OpenedEpoch opened);
   void plan_from_here();
+  void note_durable_end();
   std::unexpected<Error> poisoned() const;
 
   // Runs a step that changes files; its failure is final.
@@ -155,6 +158,7 @@ class LogWriter {
   void poison(Error& error);
 
   Ownership owner_;
+  EndNote end_note_;  // after `owner_`, so that its last write is under the lock
   LogWriterOptions options_;
   std::optional<Error> poison_;
   std::optional<Manifest> manifest_;

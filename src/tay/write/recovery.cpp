@@ -4,10 +4,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/repair_advice.hpp"
+#include "tay/read/durable_end.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/read/window.hpp"
 #include "tay/state/replay.hpp"
+#include "tay/write/owner_signals.hpp"
 
 namespace varve::tay {
 
@@ -148,6 +151,21 @@ std::optional<Refusal> open_current_epoch(Ownership& owner, const Budgets& budge
   return std::nullopt;
 }
 
+// Without this, a log that was cut would pass for an intact or a torn one.
+std::optional<Refusal> refuse_cut_log(const Ownership& owner, const PhysicalFacts& facts) {
+  const auto noted = read_durable_end(owner.root());
+  if (!noted) {
+    return refusal_of(noted.error(), "segments");
+  }
+  const Id epoch_id = facts.manifest ? facts.manifest->epoch_id : Id{};
+  auto cut = check_durable_end(*noted, end_of_segments(facts.store_id, epoch_id, facts.segments),
+                               facts.segments_prefix);
+  if (cut) {
+    cut->message += "; run `" + model::repair_command(owner.path()) + '`';
+  }
+  return cut;
+}
+
 // Q3 for a Store v2, with the checks of `verify`: digests, index and replay.
 std::optional<Refusal> replay_epoch(const RecoveryOptions& options, Candidate& out) {
   auto snapshot =
@@ -248,6 +266,13 @@ std::expected<PhysicalFacts, Refusal> physical_pass(Ownership& owner, const Budg
   if (!walked) {
     return refused(walked.error(), "segments");
   }
+  // Later passes compare the log with the first one.
+  if (known.empty() &&
+      (walked->refusals.empty() || walked->refusals.front().kind == RefusalKind::incomplete_tail)) {
+    if (auto refusal = refuse_cut_log(owner, facts)) {
+      return std::unexpected(std::move(*refusal));
+    }
+  }
   if (!walked->refusals.empty()) {
     return std::unexpected(std::move(walked->refusals.front()));
   }
@@ -264,7 +289,7 @@ std::expected<Candidate, Refusal> recover(io::FileSystem& files, const std::stri
   if (auto refusal = check_options(options.budgets)) {
     return std::unexpected(std::move(*refusal));
   }
-  auto owner = Ownership::take(files, path);
+  auto owner = take_from_stand_in(files, path);
   if (!owner) {
     return std::unexpected(std::move(owner).error());
   }

@@ -92,6 +92,7 @@ Result<void> LogWriter::seal_active() {
   Bytes bytes;
   encode_footer(footer, bytes);
   VARVE_TRY(write_verified(bytes, true));
+  note_durable_end();
   VARVE_ASSIGN(verified_.back().identity, active_->identity());
   verified_.back().sealed = true;
   active_.reset();

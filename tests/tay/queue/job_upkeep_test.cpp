@@ -313,6 +313,7 @@ TEST(UpkeepOnDisk, ADeliveryThatWasCutInHalfInsertsNoSecondJob) {
       fs::directory_iterator(path + "/epochs")->path() / "segments" / segment_name(1);
   const std::string bytes = varve::test::read_file(segment);
   fs::resize_file(segment, bytes.rfind(k_record_magic));
+  fs::remove(path + "/.varve-end");
   const auto store = open();
   EXPECT_EQ(store->schedules().value().at(0).last_at_ms, std::nullopt);
   ASSERT_TRUE(store->make_due_available());

@@ -158,8 +158,8 @@ RawText repair(const std::string& path, const std::string& backups, const std::s
   return {to_json(unwrap(store::repair(formats(), path, request, format))).text()};
 }
 
-RawText restore(const std::string& backup, const std::string& target, bool replace, bool dry_run) {
-  store::RestoreRequest request{backup, target, replace};
+RawText restore(const std::string& backup, const std::string& target, bool dry_run) {
+  store::RestoreRequest request{backup, target};
   request.write.dry_run = dry_run;
   const auto restored = unwrap(store::restore(formats(), io::posix_file_system(), request));
   return {output::write_json("restore", backup, restored.format->name(), restored.report).text()};

@@ -24,7 +24,7 @@ enum class EntryKind : std::uint8_t {
 
 // What a side file means to the store, which decides how each command treats it.
 //
-//   role         a fill                       `restore --replace`     pruning
+//   role         a fill                       a restore in place      pruning
 //   intent       takes it, and says so        names what it changes   spares its last intact copy
 //   evidence     takes it within one history  reverts it              likewise
 //   progress     takes it; records repeat     reverts it              likewise

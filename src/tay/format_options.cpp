@@ -60,9 +60,9 @@ constexpr std::array k_options = {
                "keep every event that is valid after the earlier ones, with new sequences and "
                "revisions (a job that lost an event may run again)",
                "salvage"},
-    OptionSpec{"hold", "",
-               "keep each job that may have lost an event from starting, until `varve job release`",
-               "salvage"},
+    // store::salvage() always sets it, so it has no help. Only a writer that starts after a crash
+    // salvages without it.
+    OptionSpec{"hold", "", "", "salvage"},
     OptionSpec{"jobs-from", "BACKUP",
                "with --yes: add the jobs of this backup that a rolled-back queue lacks, and hold "
                "those that have not ended",

@@ -20,7 +20,6 @@ from single_damage_test import Damage, Trials
 from terminal import Session
 
 GUIDE, REFERENCE = "docs/guide/backup.md", "docs/reference/repair.md"
-SUPERSEDED = "docs/reference/superseded.md"
 SAMPLE = re.compile(r"(?<= )(archive|damaged|unlucky|notes)(?= |$)")
 SAMPLE_BACKUPS = re.compile(r"(?<= )(nightly|nights)(?= |$)")
 ENVIRONMENT = os.environ | {"PATH": f"{os.path.dirname(VARVE)}:{os.environ['PATH']}"}
@@ -66,8 +65,8 @@ class Examples:
         yield file.relative_to(self.trials.original.home), self.trials.used_bytes[file] // 2
 
     def test_a_restore_returns_to_last_night(self):
-        self.follow(*commands(SUPERSEDED, "Restore"))
-        contents.check(self.store.path, self.store.last_night()[1])
+        self.follow(*commands(REFERENCE, "Restore"))
+        contents.check(self.store.home / "unpacked", self.store.last_night()[1])
 
     def test_a_repair_with_backups_loses_nothing(self):
         self.back_up()
@@ -113,8 +112,8 @@ class Recording(Examples, unittest.TestCase):
 
     def test_a_backup_reuses_compacted_segments(self):
         self.assertIn("reuse", self.follow(*commands(REFERENCE, "Archives that are compacted")))
-        self.follow(*commands(SUPERSEDED, "Restore"))
-        contents.same_lines(self.store.model, "state", lines("state", self.store.path))
+        self.follow(*commands(REFERENCE, "Restore"))
+        contents.same_lines(self.store.model, "state", lines("state", self.store.home / "unpacked"))
 
 
 class Document(Examples, unittest.TestCase):

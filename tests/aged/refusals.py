@@ -101,12 +101,10 @@ OF_ADDRESSES = [
      "they need an archive's server"),
 ]
 OF_LOCAL_PLACES = [
-    ("repair *.repair", "*", "backup", (64,), "this is a backup", "a backup stays as it was made"),
+    ("repair repair.restore *.repair", "*", "backup", (64,), "this is a backup", "a backup stays as it was made"),
     (CHANGES, "*", "read-only", (77,), "Read-only file system", "nothing can be written"),
     (f"{OWNERS} feed record", "*", "running", (75,), "another process", "a store has one writer"),
     ("feed record mirror", "*", "backup", (73,), "this is a backup", "they would hide the backup"),
-    ("restore.replace", "*", "backup", (73,), "not a store like the one in the backup",
-     "a restore replaces only a store, not a backup's directory"),
     (f"*.consumer {QUEUE_OWNERS}", "*", "backup", (66, 73), "neither a segment|not empty|data dir",
      "a service must not use up a backup"),
     ("c.reader c.log", "log", "backup", (66,), "neither a segment|no log",

@@ -33,7 +33,7 @@ EVERYWHERE = ("cat", "info", "verify")
 # assertions is for a certain store.
 ON_EVERY_STORE = ("append", "compact", "diff", "explorer.record", "explorer.records",
                   "explorer.records.newest", "extension.duckdb", "extension.sqlite", "get",
-                  "restore.replace", "serve", "state", "stats", "verify.receipt")
+                  "repair.restore", "serve", "state", "stats", "verify.receipt")
 
 
 def missing_ways():

@@ -9,7 +9,7 @@ import sqlite3
 
 import aged_stores
 from contents import check, check_log, check_queue, error_of, same, same_lines
-from programs import VARVE, Service, lines, report, serving, varve
+from programs import VARVE, Refused, Service, lines, report, serving, varve
 from ways import NEW_JOB, a_job, after_upkeep, new_line, posts, way
 
 
@@ -79,10 +79,14 @@ def repair_healthy(at):
     check(at.path, at.model)
 
 
-@way("restore.replace", writes=True)
+@way("repair.restore", writes=True)
 def restore_over(at):
     name, model = list(at.store.nights.items())[-2]
-    varve("restore", at.store.backups / name, "-o", at.path, "--replace")
+    try:
+        varve("repair", at.path, "--restore", at.store.backups / name, "--yes")
+    except Refused as ended:
+        if ended.code != 1:  # which reports that the newer records were given up
+            raise
     check(at.path, model)
 
 

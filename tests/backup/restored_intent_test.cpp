@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// What `restore --replace` does to the consumers and policies that have changed since its backup.
+// What a restore in place does to the consumers and policies that have changed since its backup.
 #include <gmock/gmock.h>
 
 #include "arena/log/consumer.hpp"
+#include "engine/backup/intent.hpp"
 #include "tay/admin/restore_impact.hpp"
 #include "tay/queue/files/policy_file.hpp"
 #include "tests/backup/backed_up_store.hpp"
@@ -70,14 +71,18 @@ TEST(RestoredJobs, AreNotLeftWithoutHoldsAfterAReadError) {
   EXPECT_FALSE(tay::carry_over(queue.disk, queue.k_path, "/missing", {}));
 }
 
+// A queue keeps its own, unless the backup has data of a later release.
 TEST(RestoredPolicies, EachPauseAndLimitThatChangesIsNamed) {
   BackedUpStore queue("tay2");
   const auto set = [&](const tay::QueuePolicies& policies) {
     done(tay::write_policies(*done(queue.disk.open_directory(queue.k_path)), policies));
   };
   const auto changes = [&](const std::string& backup) {
-    std::vector<std::string> said = queue.replace_by(backup, true);
-    std::erase_if(said, [](const std::string& one) { return !one.starts_with("policy_changes"); });
+    std::vector<std::string> said;
+    for (const model::IntentChange& change :
+         model::intent_changes(queue.format, queue.disk, backup + "/store", queue.k_path)) {
+      said.push_back(model::consequence_of_intent(change).message);
+    }
     return said;
   };
   set({{"mail", {.concurrency = 9}}, {"old", {.paused = true}}, {"same", {.rate = 3}}});
@@ -88,6 +93,8 @@ TEST(RestoredPolicies, EachPauseAndLimitThatChangesIsNamed) {
               ::testing::ElementsAre(HasSubstr("mail changes: concurrency goes back from 2 to 9"),
                                      HasSubstr("queue old is paused again"),
                                      HasSubstr("the pause of queue pay ends")));
+  EXPECT_THAT(queue.replace_by(backup), Not(Contains(StartsWith("policy_changes"))));
+  EXPECT_EQ(changes(backup).size(), 3U);
   queue.zero(queue.path_of(".varve-policies"), 0, 30);
   EXPECT_THAT(changes(backup), ::testing::ElementsAre(HasSubstr("cannot be compared")));
 }

@@ -29,9 +29,7 @@ class StoreWithBackups : public BackedUpStore {
   std::string warning_of_restore(const std::string& backup) {
     WriteRequest request = writing();
     request.dry_run = true;
-    const auto restored = done(store::restore(formats(), disk, {backup, k_path, true, request}));
-    const Json* const said = restored.report.detail.find("warning");
-    return said != nullptr ? *said->as_text() : "";
+    return done(store::restore(formats(), disk, {backup, k_path, true, request})).doubt;
   }
 
  private:

@@ -60,10 +60,12 @@ TEST_F(Repair, AKeyKeptElsewhereIsNoDamageToRestore) {
           varve backup s -o good --key-file key; cp -r s broken)");
   corrupt("broken/vectors_data.bin/seg_0.bin", 40);
   must("varve backup broken -o bad --key-file key");
-  refuses("varve restore bad -o s --replace", 2, "this backup is damaged");
-  must("cp key s/master.key; varve restore good -o s --replace --dry-run > plan 2>&1");
+  refuses("varve repair s --restore bad --yes", 2, "is damaged");
+  EXPECT_EQ(shell("cp key s/master.key; varve repair s --restore good --dry-run > plan").exit_code,
+            2);
   EXPECT_EQ(shell("grep 'another history' plan").exit_code, 1);
-  must("varve restore good -o s --replace; varve verify s --key-file key");
+  go_back("s", "good");
+  must("varve verify s --key-file key");
   EXPECT_EQ(shell("varve verify s").exit_code, 3);
   EXPECT_EQ(shell("varve verify broken").exit_code, 2);
   refuses("varve repair s --yes", 3, "--key-file");
@@ -81,17 +83,16 @@ TEST_F(Repair, RestoreJudgesStoresThatSalvageDoesNotTake) {
   copy_tree(shared_path("samples/kladde/derived-shop.kladde"), scratch_ / "span");
   copy_tree(shared_path("fixtures/kladde/edge/b05-both-headers-bad.kladde"), scratch_ / "wreck");
   make("kladde", "plain");
-  must(
-      "varve backup span -o good; varve backup wreck -o bad; varve restore good -o plain "
-      "--replace");
-  refuses("varve restore bad -o span --replace", 2, "this backup is damaged");
+  must("varve backup span -o good; varve backup wreck -o bad");
+  go_back("plain", "good");
+  refuses("varve repair span --restore bad --yes", 2, "is damaged");
 
   must("mkdir -p data/tenants");
   make("arena", "data/tenants/61");
   must("cp -r data broken");
   corrupt("$(find broken -name seg_0.bin)", 30);
   must("varve backup broken -o tenants-backup");
-  refuses("varve restore tenants-backup -o data --replace", 2, "this backup is damaged");
+  refuses("varve restore tenants-backup -o data --replace", 2, "is damaged");
 }
 
 TEST_F(Repair, APartOfAJobStoreIsNotTakenForTheWhole) {
@@ -101,7 +102,7 @@ TEST_F(Repair, APartOfAJobStoreIsNotTakenForTheWhole) {
   must("cp -r q/epochs/e-* epoch; cp -r q headless; rm headless/CURRENT");
   for (const std::string part : {"epoch", "headless"}) {
     must("rm -rf copy; varve backup -o copy " + part);
-    refuses("varve restore copy -o q --replace", 2, "this backup is damaged");
+    refuses("varve repair q --restore copy --yes", 2, "is damaged");
   }
 }
 

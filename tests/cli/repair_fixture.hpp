@@ -29,6 +29,12 @@ class Repair : public ::testing::Test {
     EXPECT_THAT(run.err, ::testing::HasSubstr(says)) << script;
     EXPECT_EQ(tree_snapshot(scratch_.path()), before) << script;
   }
+  // Puts the backup in the store's place. The exit code is 1 if that gives up anything.
+  void go_back(const std::string& store, const std::string& backup) const {
+    const RunResult run = shell("varve repair " + store + " --restore " + backup + " --yes");
+    EXPECT_LE(run.exit_code, 1) << run.out << run.err;
+    EXPECT_THAT(run.out, ::testing::HasSubstr(" is repaired."));
+  }
   void make(const std::string& format, const std::string& path) const {
     make_probe_store(*find_format(format), io::posix_file_system(), scratch_ / path);
   }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// What `restore`, `salvage --replace` and `compact` refuse or keep, and what refusals say.
+// What a restore, `salvage --replace` and `compact` refuse or keep, and what refusals say.
 #include <gmock/gmock.h>
 
 #include <regex>
@@ -23,19 +23,20 @@ TEST_F(Repair, RestoreNeverMixesTwoStores) {
     const std::string saved = must("varve backup s -o copy >/dev/null; varve state s");
     add_record(format, "s", 6);
     const std::string later = must("mkdir other empty; touch other/file; varve state s");
-    refuses("varve restore copy -o s", 73, "--replace");
-    refuses("varve restore copy -o other --replace", 73, "is not a store like");
+    refuses("varve restore copy -o s", 73, "`varve repair s --restore copy/s`");
+    refuses("varve repair other --restore copy --yes", 73, "is not a store like");
     refuses("varve restore copy -o copy/inner", 64, "inside");
     refuses("varve restore s -o new", 66, "backup.json");
-    refuses("varve restore copy -o s --replace --dry-run | grep original >&2", 0,
-            "s.before-restore");
+    refuses("varve repair s --restore copy --dry-run >&2", 2, "Plan: restore");
     {
       const auto writer =
           find_format(format)->open_appender(io::posix_file_system(), scratch_ / "s", {}).value();
-      EXPECT_EQ(shell("varve restore copy -o s --replace").exit_code, 75);
+      EXPECT_EQ(shell("varve repair s --restore copy --yes").exit_code, 75);
     }
     EXPECT_EQ(must("varve restore copy/s -o empty >/dev/null; varve state empty"), saved);
-    must("chmod -R g+rX s; varve restore copy -o s --replace; test -z \"$(find s ! -perm -g+r)\"");
+    must("chmod -R g+rX s");
+    go_back("s", "copy");
+    must("test -z \"$(find s ! -perm -g+r)\"");
     EXPECT_EQ(must("varve state s"), saved);
     EXPECT_EQ(must("varve state s.before-restore-*"), later);
     add_record(format, "copy/s", 6);
@@ -46,14 +47,16 @@ TEST_F(Repair, RestoreNeverMixesTwoStores) {
 TEST_F(Repair, RestoreReplacesAWreckButNoHealthyStoreByADamagedOne) {
   make("kladde", "k");
   make("jss", "j");
-  must("varve backup k -o bk; : >k; varve restore bk -o k --replace; varve verify k");
+  must("varve backup k -o bk; : >k");
+  go_back("k", "bk");
+  must("varve verify k");
   refuses("varve restore bk -o name/", 64, "add a file name");
   must("cp -a j bad; varve seal j; varve backup j -o longer");
   add_record("jss", "longer/j", 6);
   refuses("varve restore longer -o new", 2, "does not list");
   corrupt("bad/seg_0000000000.jss", 290);
   must("varve backup bad -o bj");
-  refuses("varve restore bj -o j --replace", 2, "the store is not");
+  refuses("varve repair j --restore bj --yes", 2, "is damaged");
 }
 
 TEST_F(Repair, RestoreChecksTheBackupAndTheTarget) {
@@ -61,9 +64,10 @@ TEST_F(Repair, RestoreChecksTheBackupAndTheTarget) {
   make("tay", "t");
   must("varve backup j -o copy; ln -s j link; cp -a j holder; cp -a copy holder/copy; : >file");
   refuses("varve restore copy -o t/inner", 73, "store");
-  refuses("varve restore copy -o file --replace", 73, "is not a store like");
-  must("varve restore copy -o link --replace; test -L link; varve verify link j.before-restore-*");
-  refuses("varve restore holder/copy -o holder --replace", 64, "move it out");
+  refuses("varve repair file --restore copy --yes", 73, "is not a store like");
+  go_back("link", "copy");
+  must("test -L link; varve verify link j.before-restore-*");
+  refuses("varve repair holder --restore holder/copy --yes", 64, "move it out");
   corrupt("copy/j/seg_0000000000.jss", 290);
   refuses("varve restore copy -o new --dry-run", 2, "nothing was restored");
 }
@@ -73,11 +77,11 @@ TEST_F(Repair, AWriterWithoutAnActiveSegmentStillHoldsItsArchive) {
   must("varve seal j; varve backup j -o copy");
   const auto writer =
       find_format("jss")->open_appender(io::posix_file_system(), scratch_ / "j", {}).value();
-  refuses("varve restore copy -o j --replace", 75, "another process");
+  refuses("varve repair j --restore copy --yes", 75, "another process");
   refuses("varve salvage j --replace", 75, "another process");
   must("varve compact j --merge-blocks all");
   ASSERT_TRUE(writer->close());
-  must("varve restore copy -o j --replace");
+  go_back("j", "copy");
 }
 
 TEST_F(Repair, SalvageKeepsAndReportsARecordThatOnlyTheEngineRefuses) {
@@ -112,7 +116,7 @@ TEST_F(Repair, AFullDiskIsReportedWithTheBytesToFree) {
   corrupt("$VARVE_SMALL_DISK/bad/seg_0000000000.jss", 290);
   fill_small_disk();
   for (const char* command :
-       {"restore copy -o $d/s --replace", "salvage $d/bad --replace", "backup $d/s -o $d/copy"}) {
+       {"repair $d/s --restore copy --yes", "salvage $d/bad --replace", "backup $d/s -o $d/copy"}) {
     const RunResult run = shell(std::string("d=$VARVE_SMALL_DISK; varve ") + command);
     EXPECT_EQ(run.exit_code, 74) << command;
     EXPECT_THAT(run.err, ::testing::ContainsRegex("free (at least|up to) [0-9]+ bytes"));
@@ -154,7 +158,7 @@ TEST_F(Repair, APartOfAStoreIsNotReplaced) {
   corrupt("j/seg_0000000000.jss", 290);
   refuses("varve salvage a/vectors_data.bin --replace", 64, "part of the store a;");
   refuses("varve salvage link/vectors_data.bin/ --replace", 64, "part of the store");
-  refuses("varve restore copy -o a/vectors_data.bin --replace", 64, "part of the store a;");
+  refuses("varve repair a/vectors_data.bin --restore copy --yes", 64, "part of the store a;");
   refuses("cd j; varve salvage seg_0000000000.jss --replace", 64, "part of the store");
 }
 
@@ -205,7 +209,7 @@ TEST_F(Repair, ADamagedFileIsRepairedOnlyInItsOwnDialect) {
   refuses("varve salvage b -o new", 64, "parses only with --dialect b");
   refuses("varve salvage b", 2, "parses only with --dialect b");
   must("varve backup b --dialect b -o copy");
-  refuses("varve restore copy -o intact --replace", 2, "this backup is damaged");
+  refuses("varve repair intact --restore copy --yes", 2, "this backup is damaged");
   for (const std::string store : {"a", "b --dialect b"}) {
     EXPECT_THAT(shell("varve salvage --replace " + store).out, HasSubstr("replaced: "));
     EXPECT_EQ(must("varve state " + store + " | wc -l"), "117\n");
@@ -272,7 +276,7 @@ TEST_F(Repair, OrdinaryMistakesGetASuggestion) {
   make("jss", "j");
   make("tay", "t");
   must("touch old.csv; varve backup j -o copy");
-  refuses("varve restore copy -o t --replace", 73, "is not a store like");
+  refuses("varve repair t --restore copy --yes", 73, "is not a store like");
   refuses("varve dump j", 64, "`varve cat`");
   refuses("varve tail j", 64, "`varve follow`");
   refuses("varve cat j -n 5", 64, "--limit");

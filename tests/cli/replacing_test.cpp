@@ -81,8 +81,8 @@ std::vector<Replacing> replacing_commands() {
     rows.push_back({format, "salvage", "salvage /d/store --replace", "--max-loss 0", ""});
     rows.push_back({format, "restore", "restore /d/copy -o /d/new", "--format x", "/d/copy/store",
                     backup, "state /d/new"});
-    rows.push_back({format, "restore_over", "restore /d/copy -o /d/store --replace", "/d/extra",
-                    "/d/copy/store", backup});
+    rows.push_back({format, "restore_over", "repair /d/store --restore /d/copy --yes",
+                    "--threads many", "/d/copy/store", backup});
     rows.push_back({format, "compact", "compact /d/store", "--threads many"});
     const std::string csv = "export /d/store --face state --to csv -o /d/rows.csv";
     rows.push_back({format, "export", csv + " --force --strict", "--columns nothing", "/d/store",
@@ -158,7 +158,10 @@ class ReplacingCommand : public ::testing::TestWithParam<Replacing> {
     files.settle();
     const std::uint64_t untouched = files.hash();
     const RunResult done = run_simulated(files, row_.command, 1);
-    ASSERT_LE(done.exit_code, row_.name == "salvage" ? 2 : 0) << done.err;
+    ASSERT_LE(done.exit_code, row_.name == "salvage"        ? 2
+                              : row_.name == "restore_over" ? 1
+                                                            : 0)
+        << done.err;
     ASSERT_NE(files.hash(), untouched) << done.err;
     recording_ = files.recording();
     new_ = data_in(files);
@@ -378,7 +381,7 @@ TEST(Restore, KeepsAStoreThatChangesWhileTheBackupIsCopied) {
       ASSERT_TRUE(files.put("/d/store/late", {}));
     }
   });
-  EXPECT_EQ(run_simulated(files, "restore /d/copy -o /d/store --replace", 1).exit_code, 75);
+  EXPECT_EQ(run_simulated(files, "repair /d/store --restore /d/copy --yes", 1).exit_code, 75);
 }
 
 // It writes into free pages of the same file.

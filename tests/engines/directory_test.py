@@ -118,9 +118,9 @@ class DataDirectory(EngineTest):
         varve("backup", data, "-o", every)
         varve("backup", data / TENANT, "-o", one)
         for backup, target in ((every, data / TENANT), (every, data / "tenants/61"), (one, data)):
-            varve("restore", backup, "-o", target, "--replace", expect=(64,))
+            varve("repair", target, "--restore", backup, "--yes", expect=(64, 66))
         for backup, target in ((one, data / TENANT), (one, data / "tenants/61"), (every, data)):
-            varve("restore", backup, "-o", target, "--replace")
+            varve("repair", target, "--restore", backup, "--yes", expect=(1,))
 
 
 class Meaning(EngineTest):

@@ -123,10 +123,10 @@ class DataDirectory(EngineTest):
         self.assertIn("cannot resume", varve("backup", data / "segments", "-o", part).stdout)
         before = sorted(self.work.rglob("*"))
         for backup, target in ((whole, data / "segments"), (part, data / "segments"), (part, data)):
-            varve("restore", backup, "-o", target, "--replace", expect=(64,))
+            varve("repair", target, "--restore", backup, "--yes", expect=(64,))
         self.assertEqual(sorted(self.work.rglob("*")), before)
         varve("restore", part, "-o", self.work / "segments")
-        varve("restore", whole, "-o", data, "--replace")
+        varve("repair", data, "--restore", whole, "--yes", expect=(1,))
 
     def run_server(self, data):
         """All that shows of a running server is its record lock."""

@@ -174,7 +174,7 @@ class Turns:
         if self.saved is None:
             return self.turn_varve_backs_up()
         self.release()
-        varve("restore", self.work / "backup", "-o", self.store, "--replace")
+        varve("repair", self.store, "--restore", self.work / "backup", "--yes", expect=(1,))
         self.remove_originals()
         return [self.saved]
 

@@ -144,7 +144,7 @@ class Products(unittest.TestCase):
             ["init", "--as", "log", "queue/inner"],
             ["init", "--as", "log", "feed"],
             ["backup", "log", "-o", "queue/inner"],
-            ["restore", backup, "-o", "queue", "--replace"],
+            ["restore", backup, "-o", "queue"],
             ["repair", "queue", "--restore", backup, "--yes"],
             ["map", "log", "--html", "documents", "--force"],
         ):

@@ -172,13 +172,13 @@ class Restore(CommandTest):
         varve.backup(ARCHIVE, backup)
         before = contents(path)
         self.assertRaises(varve.Error, varve.restore, backup, path)
-        report = varve.restore(backup, path, replace=True)
-        self.assertEqual(contents(report["detail"]["original"]), before)
+        report = varve.repair(path, restore=backup, yes=True)
+        self.assertEqual(contents(report["original"]), before)
         with varve.writer(path):
-            self.assertRaises(varve.Error, varve.restore, backup, path, replace=True)
+            self.assertRaises(varve.Error, varve.repair, path, restore=backup, yes=True)
         segment = min(backup.rglob("*.jss"))
         segment.write_bytes(segment.read_bytes()[:-4] + b"rust")
-        self.assertRaises(varve.Error, varve.restore, backup, path, replace=True)
+        self.assertRaises(varve.Error, varve.repair, path, restore=backup, yes=True)
         self.assertEqual(list(varve.open(path).log()), list(STORE.log()))
 
 

@@ -82,7 +82,9 @@ class AccessLists(RepairTest):
                     self.damage(store, extents[1])
                     self.repair(store, "--backups", backups, expect=0)
                     self.assert_kept(store, listed)
-                    self.varve("restore", backups, "--latest", "-o", store, "--replace")
+                    report = json.loads(self.varve("repair", store, "--restore", max(backups.iterdir()),
+                                                   "--yes", "--json", expect=None).stdout)
+                    self.assertEqual((report["outcome"], report["method"]), ("repaired", "restore"))
                     self.assert_kept(store, listed)
                     self.add(kind, store, 1)  # replaces a record, where the format has keys
                     if kind != "tay1":

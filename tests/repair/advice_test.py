@@ -93,7 +93,7 @@ class Monitoring(RepairTest):
         first = next(self.work.glob("backups/*"))
         self.add("jss", store, 3)
         self.varve("backup", store, "--into", "backups")
-        self.varve("restore", first, "-o", store, "--replace")
+        self.varve("repair", store, "--restore", first, "--yes", expect=1)
         self.varve("backup", store, "--into", "backups")
         self.assertEqual(len(list(self.work.glob("backups/*/varve-keep"))), 1)
         self.problems(expect=0)

@@ -122,7 +122,7 @@ class Repair(RepairTest):
         add_segment(0, 1)
         add_segment(2, 3, 4)
         self.varve("backup", store, "--into", "backups")
-        self.varve("restore", older, "-o", store, "--replace")
+        self.varve("repair", store, "--restore", older, "--yes", expect=1)
         add_segment(5, 6)
         self.damage(store, Extent(sorted(store.rglob("*.tay"))[-2], 0, 0))
         self.repair(store, "--backups", "backups", "--yes", expect=1)
@@ -342,6 +342,7 @@ class Repair(RepairTest):
                 store = self.work / (kind + words[-1])
                 first = self.make(kind, store, 1)[0]
                 os.truncate(store / first.file, first.end - 20)
+                (store / ".varve-end").unlink()
                 self.varve(*words, store, expect=1)
                 event = json.loads((store / "varve-events.jsonl").read_text())
                 self.assertEqual(event["loss"], "unknown")

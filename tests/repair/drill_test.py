@@ -179,9 +179,10 @@ class Drill(StoreTest):
         self.varve("backup", store, "-o", "copy")
         segment = max(store.rglob("*.tay"))
         os.truncate(segment, segment.stat().st_size // 2)
+        (store / ".varve-end").unlink()
         said = self.varve("salvage", store, "--fill-from", "copy", expect=1).stdout
         self.assertIn("accepted jobs may vanish", said)
-        self.assertRegex(said, r"--hold .*# recommended")
+        self.assertRegex(said, r"--fill-unproven .*# recommended")
         self.assertNotIn("as after a crash", said)
 
     def test_restore_names_the_good_backups_of_a_former_path(self) -> None:
@@ -192,7 +193,7 @@ class Drill(StoreTest):
         old.rename(new)
         garble(first.file, first.begin + 100)(new)
         self.varve("backup", new, "--into", "backups", expect=2)
-        refused = self.varve("restore", "backups", "--latest", "-o", new, "--replace", expect=64)
+        refused = self.varve("restore", "backups", "--latest", "-o", new, expect=64)
         self.assertIn(str(old), refused.stderr)
 
     def test_tay1(self) -> None:

@@ -86,7 +86,7 @@ class ListOfGaps(RepairTest):
                 self.damage(store, extent)
                 self.repair(store, "--yes", expect=1)
                 self.varve("backup", store, "--into", "backups")
-                self.varve("restore", whole, "-o", store, "--replace")
+                self.varve("repair", store, "--restore", whole, "--yes", expect=1)
                 (store / extent.file).unlink()
                 self.repair(store, "--backups", "backups", "--yes", expect=None)
                 self.assertEqual(self.records_in("jss", store), ALL)

@@ -34,8 +34,7 @@ class Advice(Routine):
                 queue.finish(queue.start_next())
             last = max(Path(way).rglob("segments/*.tay"))
             last.write_bytes(b"") if way == "empty" else last.unlink()
-            self.varve("salvage", way, "--replace", "--hold", "--fill-from", "b", "--fill-unproven",
-                       code=2)
+            self.varve("salvage", way, "--replace", "--fill-from", "b", "--fill-unproven", code=2)
             with varve.JobStore.open_or_create(way) as queue:
                 self.assertIsNone(queue.start_next())
 
@@ -47,12 +46,13 @@ class Advice(Routine):
             queue.finish(queue.start_next())
         last = max(Path("jobs").rglob("segments/*.tay"))
         os.truncate(last, last.stat().st_size - 9)
-        self.assertIn("--replace --hold jobs\n", self.varve("salvage", "jobs", code=1))
+        Path("jobs/.varve-end").unlink()
+        self.assertIn("1 job will be held", self.varve("salvage", "jobs", code=1))
         said = self.varve("salvage", "--replace", "jobs", code=1)
-        self.assertIn("salvage --hold jobs.before", said)
+        self.assertIn("`varve job list jobs --held`", said)
         max(Path("jobs").rglob("segments/*.tay")).write_bytes(b"")
         said = self.varve("salvage", "jobs", "--fill-from", "b", code=2)
-        self.assertIn("--fill-from b --fill-unproven --hold jobs  # recommended\n", said)
+        self.assertIn("--fill-from b --fill-unproven jobs  # recommended\n", said)
         self.assertNotIn("more than a fill can", said)
 
     def test_corrupt_policies_are_put_back(self):

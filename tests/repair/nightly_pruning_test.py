@@ -65,6 +65,7 @@ class Pruning(Routine):
         self.varve("init", "--format", "tay", "jobs")
         for _ in range(5):
             self.varve("job", "add", "jobs", "--worker", "w")
+        Path("jobs/.varve-end").unlink()  # with it, the cut queue would not verify
         (segment,) = Path("jobs/segments").iterdir()
         for store, harm in (("wal", Path("wal/seg_5.bin").unlink),
                             ("jobs", lambda: os.truncate(segment, 700))):
@@ -95,7 +96,7 @@ class Pruning(Routine):
         with open_short("wal") as log:
             log.append(b"only in the last backup")
         good = self.night()
-        self.varve("restore", old, "-o", "wal", "--replace")
+        self.varve("repair", "wal", "--restore", old, "--yes", code=1)
         shutil.rmtree(next(Path().glob("wal.before-restore-*")))
         for _ in range(2):
             with open_short("wal") as log:

@@ -35,7 +35,8 @@ class Copies(Routine):
     def test_the_latest_backup_of_another_store_replaces_nothing(self):
         self.night()
         self.filled("other").close()
-        self.varve("restore", "b", "--latest", "-o", "other", "--replace", code=64)
+        self.varve("restore", "b", "--latest", "-o", "other", code=73)
+        self.varve("repair", "other", "--restore", "b", "--yes", code=66)
         self.varve("restore", "b", "--latest", "-o", "copy")
 
     def test_a_restore_says_that_the_index_is_gone(self) -> None:
@@ -45,9 +46,9 @@ class Copies(Routine):
         self.varve("append", "feed", given=json.dumps(row))
         self.varve("seal", "feed")
         self.varve("index", "feed")
-        restore = ("restore", self.night(store="feed"), "-o", "feed", "--replace", "--json")
-        self.assertIn("`varve index`", self.varve(*restore))
-        self.assertNotIn("`varve index`", self.varve(*restore))
+        restore = ("repair", "feed", "--restore", self.night(store="feed"), "--yes", "--json")
+        self.assertIn("`varve index`", self.varve(*restore, code=1))
+        self.assertNotIn("`varve index`", self.varve(*restore, code=1))
 
     def test_a_repair_shares_only_intact_sealed_segments(self):
         os.mkdir("feed")
@@ -114,7 +115,7 @@ class Copies(Routine):
             return subprocess.run(command, capture_output=True, text=True, check=False)
         if on_overlay("flock all true").returncode:
             self.skipTest("overlayfs cannot be mounted here")
-        done = on_overlay(f'"$0" restore {backup} -o all/wal --replace'
+        done = on_overlay(f'"$0" repair all/wal --restore {backup} --yes --json | grep repaired'
                           f' && "$0" diff {backup} all/wal'
                           ' && flock all/wal/.hms.lock "$0" backup all/wal -o live')
         self.assertEqual(done.returncode, 0, done.stderr)

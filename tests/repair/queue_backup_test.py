@@ -74,7 +74,7 @@ class QueueTest(unittest.TestCase):
 
     def repair_as_recommended(self):
         plan = self.varve("salvage", "jobs", "--fill-from", "b", code=2)
-        (way,) = re.findall(r"^ *varve (.*?) +# recommended", plan, re.M)
+        (way,) = re.findall(r"^ *varve (.*?) +# (?:recommended|repair it here)", plan, re.M)
         self.varve(*shlex.split(way), code=2)
         self.varve("verify", "jobs")
         return way
@@ -102,13 +102,11 @@ class CompactedQueue(QueueTest):
             self.insert(queue, [16])
         zero_snapshots(3, 12)
 
-        unheld = self.consequences("--fill-from", "b")
-        self.assertEqual((unheld["jobs_vanish"], unheld["ended_jobs_vanish"]), (3, 7))
-        self.assertNotIn("jobs_recovered", unheld)
-        held = self.consequences("--fill-from", "b", "--hold")
+        self.assertNotIn("jobs_recovered", self.consequences())
+        held = self.consequences("--fill-from", "b")
         self.assertEqual((held["jobs_recovered"], held["jobs_held"]), (10, 3))
         self.assertEqual(held["jobs_may_vanish"], 1)  # job 11 may have been retried
-        self.assertIn("--hold", self.repair_as_recommended())
+        self.repair_as_recommended()
         self.assertEqual(set(self.states("--held")), {4, 10, 12})
         with self.open() as queue:
             states = {int(job.id, 16): job.state for job in queue.jobs()}
@@ -119,14 +117,15 @@ class CompactedQueue(QueueTest):
             self.assertEqual(queue.find(job_id(12)).args, {"to": "<12>"})
             self.assertIsNone(queue.start_next("q4"))
 
-    def test_without_a_hold_no_job_comes_back(self):
+    def test_a_job_comes_back_only_with_a_hold(self):
         with self.open() as queue:
             self.insert(queue, range(1, 8))
             self.back_up()
             queue.compact()
         zero_snapshots(3, 5)
         self.varve("salvage", "jobs", "--fill-from", "b", "--replace", code=2)
-        self.assertEqual(set(self.states()), {1, 2, 6, 7})
+        self.assertEqual(set(self.states()), set(range(1, 8)))
+        self.assertEqual(set(self.states("--held")), {3, 4, 5})
 
     def test_the_whole_base_comes_back_after_several_compactions(self):
         with self.open() as queue:
@@ -136,7 +135,7 @@ class CompactedQueue(QueueTest):
                 queue.compact()
                 self.insert(queue, [number])
         segments()[0].unlink()
-        self.assertEqual(self.consequences("--fill-from", "b", "--hold")["jobs_may_vanish"], 8)
+        self.assertEqual(self.consequences("--fill-from", "b")["jobs_may_vanish"], 8)
         self.repair_as_recommended()
         self.assertEqual(set(self.states()), {*range(1, 8), 9})
 
@@ -163,7 +162,7 @@ class CompactedQueue(QueueTest):
         with self.open() as queue:
             self.insert(queue, [4, 8])
         self.back_up()
-        self.varve("restore", first, "-o", "jobs", "--replace")
+        self.varve("repair", "jobs", "--restore", first, "--yes", code=1)
         with self.open() as queue:
             queue.compact()
         zero_snapshots(3, 5)
@@ -193,7 +192,7 @@ class LostEnd(QueueTest):
                 self.run_job(queue, 2)
             self.back_up()
             segments()[0].write_bytes(b"")
-            self.assertIn("--fill-unproven --hold", self.repair_as_recommended())
+            self.assertIn("--fill-unproven", self.repair_as_recommended())
             self.assertEqual(set(self.states("--held")), {1, 3, 4, 5})
             shutil.rmtree("jobs")
             shutil.rmtree("b")
@@ -217,7 +216,7 @@ class LostEnd(QueueTest):
             (first,) = Path("b").glob("jobs-*")
             self.insert(queue, [2])
         self.back_up()
-        self.varve("restore", first, "-o", "jobs", "--replace")
+        self.varve("repair", "jobs", "--restore", first, "--yes", code=1)
         self.assertNotIn("# recommended", self.varve("salvage", "jobs", "--fill-from", "b"))
 
 
@@ -233,6 +232,7 @@ class RestoredQueue(QueueTest):
             self.insert(queue, [1, 2, 3])
         intact = segments()[0].read_bytes()
         segments()[0].write_bytes(intact[:-9])
+        Path("jobs/.varve-end").unlink(missing_ok=True)
         self.back_up()
         segments()[0].write_bytes(intact)
         with self.open() as queue:
@@ -243,6 +243,60 @@ class RestoredQueue(QueueTest):
         self.assertIn("retention_lost", self.repair())
         self.varve("verify", "jobs")
         self.assertEqual(set(self.states("--held")), {1, 2})
+
+
+class UnpackedQueue(QueueTest):
+    def setUp(self):
+        super().setUp()
+        with self.open() as queue:
+            self.insert(queue, [1, 2])
+            self.run_job(queue, 2)
+        self.varve("backup", "jobs", "-o", "copy")
+        shutil.rmtree("jobs")
+
+    def test_a_restore_holds_the_unfinished_jobs_and_says_how_to_release_them(self):
+        said = " ".join(self.varve("restore", "copy", "-o", "jobs").split())
+        self.assertRegex(said, "1 job will be held.*`varve job list jobs --held`.*job release")
+        with self.open() as queue:
+            self.assertIsNone(queue.start_next("q1"))
+        self.varve("job", "release", "jobs", "--held")
+        with self.open() as queue:
+            self.run_job(queue, 1)
+
+    def test_python_holds_them_too(self):
+        varve.restore("copy", "jobs")
+        self.assertEqual(set(self.states("--held")), {1})
+        self.varve("job", "release", "jobs", "--held")
+        with segments()[0].open("ab") as segment:
+            segment.write(b"TAY")
+        varve.salvage("jobs", replace=True)
+        self.assertEqual(set(self.states("--held")), {1})
+
+
+class CutQueue(QueueTest):
+    def setUp(self):
+        super().setUp()
+        with varve.JobStore.open_or_create("jobs") as queue:
+            self.insert(queue, [1, 2])
+            self.back_up()
+            self.waiting_bytes = segments()[0].stat().st_size
+            self.run_job(queue, 1)
+
+    def test_every_command_reports_the_cut_until_a_repair_holds_the_jobs(self):
+        os.truncate(segments()[0], self.waiting_bytes)
+        self.assertRaisesRegex(varve.Error, "`varve repair jobs`", self.open)
+        self.varve("job", "serve", "jobs", "--socket", "socket", code=2)
+        self.varve("job", "add", "jobs", "--worker", "mail", code=2)
+        for quick in [], ["--quick"]:
+            self.assertIn("varve repair jobs", self.varve("verify", "jobs", *quick, code=2))
+        self.back_up(code=2)
+        self.varve("verify", "b", "--max-age", "1h", code=2)
+        self.varve("repair", "jobs", "--backups", "b", code=2)
+        self.varve("repair", "jobs", "--backups", "b", "--yes", code=1)
+        self.assertEqual(set(self.states("--held")), {1, 2})
+        self.open().close()
+        self.back_up()
+        self.varve("verify", "b", "--max-age", "1h")
 
 
 class RunningQueue(QueueTest):

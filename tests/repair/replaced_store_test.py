@@ -18,7 +18,7 @@ class ReplacedStore(RepairTest):
         older = next((self.work / "backups").iterdir())
         self.add("jss", store, RECORDS)
         self.varve("backup", store, "--into", "backups")
-        self.varve("restore", older, "-o", store, "--replace")
+        self.varve("repair", store, "--restore", older, "--yes", expect=1)
         self.assert_left_alone(store, "--backups", "backups")
 
     def test_damage_does_not_undo_a_restore(self):
@@ -28,7 +28,7 @@ class ReplacedStore(RepairTest):
                 older = next((self.work / "backups").glob(kind + "-*"))
                 self.add(kind, store, RECORDS)
                 self.varve("backup", store, "--into", "backups")
-                self.varve("restore", older, "-o", store, "--replace")
+                self.varve("repair", store, "--restore", older, "--yes", expect=1)
                 self.damage(store, extents[1])
                 self.repair(store, "--backups", "backups", expect=0)
                 self.assertEqual(self.records_in(kind, store), ALL)
@@ -39,7 +39,7 @@ class ReplacedStore(RepairTest):
         older = next((self.work / "backups").iterdir())
         self.add("tay2", store, RECORDS)
         self.varve("backup", store, "--into", "backups")
-        self.varve("restore", older, "-o", store, "--replace")
+        self.varve("repair", store, "--restore", older, "--yes", expect=1)
         self.make("tay2", self.work / "other")
         shutil.copytree(self.work / "other/epochs", store / "epochs", dirs_exist_ok=True)
         self.assertIn("orphan-epoch", self.varve("verify", store).stdout)
@@ -306,7 +306,7 @@ class ReplacedStore(RepairTest):
         for kind, incident in itertools.product(kinds, (wreck, remove)):
             with self.subTest(kind, incident=incident.__name__):
                 store, older = self.with_two_backups(kind)
-                self.varve("restore", older, "-o", store, "--replace")
+                self.varve("repair", store, "--restore", older, "--yes", expect=1)
                 remove(*self.work.glob(kind + ".before-*"))
                 incident(store)
                 plan = self.plan(store, "--backups", "backups")

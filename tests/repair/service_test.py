@@ -39,7 +39,7 @@ class Backup(StoreTest):
             self.add(kind, self.work / "first" / kind, 50)
             self.add(kind, store, 51)
             shutil.rmtree(self.work / "first")
-            self.varve("restore", "second", "-o", store, "--replace")
+            self.varve("repair", store, "--restore", "second", "--yes", expect=1)
             self.assertEqual(self.records_in(kind, store), {0, 1, 2, 3})
             shutil.rmtree(self.work / "second")
 
@@ -129,7 +129,7 @@ class Restore(StoreTest):
     def test_a_repair_names_a_journal_that_it_may_not_read(self) -> None:
         self.make("jss", self.work / "s", 1)
         self.varve("backup", "s", "--into", "b")
-        self.varve("restore", "b", "--latest", "-o", "s", "--replace")
+        self.varve("repair", "s", "--restore", *self.work.glob("b/s-*"), "--yes", expect=1)
         give(self.work, SERVICE)
         for journal in self.work.rglob("*varve-events.jsonl"):
             journal.chmod(0)
@@ -148,7 +148,7 @@ class Restore(StoreTest):
                 (volume / "lost+found").mkdir(0o700)
                 self.varve("restore", "b", "-o", volume)
                 self.add("arena", volume, 1, SERVICE)
-                self.varve("restore", "b", "-o", volume, "--replace")
+                self.varve("repair", volume, "--restore", "b", "--yes", expect=1)
                 self.add("arena", volume, 2, SERVICE)
                 self.assertEqual(self.records_in("arena", volume), {0, 2})
                 self.assertEqual(self.records_in("arena", next(volume.glob("varve.*"))), {0, 1})
@@ -163,7 +163,7 @@ class Restore(StoreTest):
         (self.work / "s/lost+found").mkdir(parents=True)
         self.assertIn("subdirectory", self.varve("restore", "btay2", "-o", "s", expect=64).stderr)
         (self.work / "s/varve-gaps.jsonl").touch()
-        self.varve("restore", "bjss", "-o", "s", "--replace")
+        self.varve("repair", "s", "--restore", "bjss", "--yes", expect=1)
         self.assertEqual(self.records_in("jss", self.work / "s"), {0})
 
     def test_one_tenant(self) -> None:
@@ -174,10 +174,10 @@ class Restore(StoreTest):
         self.varve("backup", "data", "-o", "b")
         for tenant in (one, other):
             self.add("arena", tenant, 1)
-        restore = ("restore", "b/data/tenants/61", "--replace", "-o")
-        self.assertNotIn("another store", self.varve(*restore, one).stdout)
+        restore = ("repair", "--restore", "b/data/tenants/61", "--yes")
+        self.assertNotIn("another path", self.varve(*restore, one, expect=1).stdout)
         self.assertEqual([self.records_in("arena", t) for t in (one, other)], [{0}, {0, 1}])
-        self.assertIn("another store", self.varve(*restore, other).stdout)
+        self.assertIn("another path", self.varve(*restore, other, expect=1).stdout)
         for name in ("61.bak", "61-old"):
             copy(one, one.parent / name)
         self.varve("compact", "data")
@@ -214,7 +214,8 @@ class Repair(StoreTest):
             (store / ".varve-reserve").write_bytes(bytes(4096))
             give(store, SERVICE)
             self.varve("backup", store, "-o", "b" + kind)
-            self.varve("restore", "b" + kind, "-o", store, "--replace")
+            self.varve("repair", store, "--restore", "b" + kind, "--yes",
+                       expect=0 if kind == "tay2" else 1)
             self.assertEqual((store / ".varve-reserve").stat().st_uid, store.stat().st_uid)
             self.assertNotEqual(store.stat().st_uid, 0)
 

@@ -45,7 +45,7 @@ CONSENT = ("--yes", "--discard-newer", "--accept-unproven")
 RUNNING = "running-document"
 RISK = "values_may_be_wrong"
 RECOVERIES = {"log": [[], ["--keep-valid-prefix"], ["--discard-frames-behind-end"]]}
-SALVAGES = {"log": [[], ["--keep-frames-behind-end"]], "queue": [[], ["--hold"]], "recording": [[]],
+SALVAGES = {"log": [[], ["--keep-frames-behind-end"]], "queue": [[]], "recording": [[]],
             "document": [[], ["--drop-damaged"], ["--drop-damaged", "--world", "older"],
                          ["--drop-damaged", "--world", "newer"]]}
 
@@ -100,7 +100,6 @@ class KeptDamage:
 KEPT_DAMAGES = [
     KeptDamage("first or last segment of an archive", "recording", "seg_*.jss", "missing"),
     KeptDamage("lost slot of a consumer", "log", "*.place", "zeroed sector"),
-    KeptDamage("cut end of a queue", "queue", "*.tay", "cut", -40),
 ]
 
 
@@ -157,7 +156,7 @@ class Trials:
 
     def kept_damage(self, kept):
         file = [file for file in self.used_bytes if file.match(kept.pattern)][-1]
-        offset = record_starts(file)[kept.offset] if kept.offset < 0 else kept.offset
+        offset = kept.offset
         return Damage(file.relative_to(self.original.home), kept.kind, offset, b"")
 
     def run(self, damage, *words):
@@ -187,7 +186,7 @@ class Trials:
         fills = [], ["--fill-from", backups], ["--fill-from", backups, "--fill-unproven"]
         for options, fill in itertools.product(SALVAGES[kind], fills):
             yield ["salvage", "--replace", path, *options, *fill]
-        yield ["restore", self.store.last_night()[0], "-o", path, "--replace"]
+        yield ["repair", path, "--restore", self.store.last_night()[0], "--yes"]
 
     def try_rivals(self, damage):
         """The other commands that leave a usable store, and neither give nor risk a wrong value."""
@@ -200,7 +199,7 @@ class Trials:
                 harm = self.judge(self.store.path)
             except Unusable:
                 continue
-            said = json.loads(done.stdout).get("detail", {}).get("consequences", [])
+            said = (report := json.loads(done.stdout)).get("detail", report).get("consequences", [])
             if not harm.wrong and all(one["code"] != RISK for one in said):
                 command = " ".join(word for word in words if isinstance(word, str))
                 found.append(Rival(command, harm))
@@ -247,11 +246,6 @@ def limit_for(trials, damage, note):
         return "first or last segment of an archive"
     if damage.file.suffix == ".place" and "sector" in damage.kind and note == "unannounced":
         return "lost slot of a consumer"
-    if (kind, damage.kind) == ("queue", "cut") and is_newest and note == "unannounced":
-        saved = trials.store.last_night()[0] / damage.file
-        if (damage.offset in record_starts(trials.data_files[-1])
-                and (not saved.exists() or saved.stat().st_size <= damage.offset)):
-            return "cut end of a queue"
     return None
 
 

@@ -34,7 +34,7 @@ class FollowOfRepeats(unittest.TestCase):
         return self.varve(*words, code=code).count("\n")
 
     def restore(self):
-        self.varve("restore", "copy", "-o", "wal", "--replace")
+        self.varve("repair", "wal", "--restore", "copy", "--yes", code=1)
 
     def test_a_restore_is_noticed_after_runs_that_read_only_repeats(self):
         self.append("order 3", "commit", *["beat"] * 1500)

@@ -41,7 +41,7 @@ std::unexpected<Error> cannot_replace(const std::string& path, const std::string
 }
 
 bool needs_no_salvage(const SalvageReport& report) {
-  // A queue that ends as after a crash is clean, but the operator may have asked to hold its jobs.
+  // A queue that ends as after a crash is clean, but may still get holds.
   return report.verdict == Verdict::clean && report.missing_bytes() == 0 &&
          std::ranges::count(report.consequences, Harm::delayed, &Consequence::harm) == 0;
 }

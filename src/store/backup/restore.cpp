@@ -101,7 +101,7 @@ class Restorer {
     if (!request_.write.dry_run && source_.format->descriptor().make_reserve != nullptr) {
       source_.format->descriptor().make_reserve(files_, request_.target);
     }
-    return Restored{source_.format, report(replaced->kept), consequences_, replaced->kept};
+    return Restored{source_.format, report(replaced->kept), consequences_, replaced->kept, doubt_};
   }
 
  private:
@@ -159,7 +159,7 @@ class Restorer {
 
   Result<void> keep_intent(const std::string& staged) const {
     if (const auto* const queue = source_.format->descriptor().job_queue;
-        queue != nullptr && request_.carries_over) {
+        queue != nullptr && !has_newer_jobs_) {
       VARVE_TRY(queue->carry_over(files_, staged, request_.target, request_.write));
     }
     const model::IntentRules* const rules = source_.format->descriptor().intent;
@@ -170,37 +170,24 @@ class Restorer {
     return rules->keep(*root, intent_);
   }
 
-  // Records cannot show this, since a compaction may have replaced all of them.
-  void warn_of_another_store() {
-    const std::string saved = store_id_of(*source_.format, files_, source_.store);
-    if (const std::string old =
-            saved.empty() ? saved : store_id_of(*source_.format, files_, request_.target);
-        !old.empty()) {
-      if (old != saved) {
-        warning_ = "the backup is of another store: its id is " + saved + ", not " + old;
+  std::string doubt_about_backup() const {
+    // Records cannot show this, since a compaction may have replaced all of them.
+    if (const std::string saved = store_id_of(*source_.format, files_, source_.store);
+        !saved.empty()) {
+      if (const std::string old = store_id_of(*source_.format, files_, request_.target);
+          !old.empty() && old != saved) {
+        return "the backup is of another store: its id is " + saved + ", not " + old;
       }
-      return;
     }
-    const bool by_name = source_.catalogue.origin.empty();
-    const std::string from =
-        by_name ? io::split_path(source_.store).name : source_.catalogue.origin;
-    if (from != (by_name ? io::split_path(request_.target).name
-                         : model::absolute_origin(files_, request_.target))) {
-      warning_ = "the backup may be of another store: it was made from " + from;
-    }
-  }
-
-  // After an earlier restore, the newest backup may be one whose records were given up.
-  void warn_of_another_history() {
+    // After an earlier restore, the newest backup may be one whose records were given up.
     const OpenOptions options{request_.write.threads, request_.write.max_memory_bytes, {}};
     const auto backup = backup_at(*source_.format, files_, request_.target, source_.store);
-    if (warning_.empty() && backup &&
-        kinship_of(*source_.format, files_, request_.target, *backup, options) ==
-            model::Kinship::parted) {
-      warning_ =
-          "the backup is of another history: the store has other records in their place, as after "
-          "a restore or a salvage";
+    if (backup && kinship_of(*source_.format, files_, request_.target, *backup, options) ==
+                      model::Kinship::parted) {
+      return "the backup is of another history: the store has other records in their place, as "
+             "after a restore or a salvage";
     }
+    return {};
   }
 
   // Keeps writers out of a store that is to be replaced.
@@ -217,8 +204,7 @@ class Restorer {
                                                        request_.write));
       guard_ = &own_guard_.emplace(std::move(guard));
     }
-    warn_of_another_store();
-    warn_of_another_history();
+    doubt_ = doubt_about_backup();
     return {};
   }
 
@@ -324,7 +310,6 @@ class Restorer {
     const WriteRequest& write = request_.write;
     VARVE_ASSIGN(has_newer_jobs_, find_newer_data(*source_.format, files_, source_.store,
                                                   {write.threads, write.max_memory_bytes, {}}));
-    request_.carries_over = request_.carries_over && !has_newer_jobs_;
     return {};
   }
 
@@ -353,9 +338,9 @@ class Restorer {
 
   void find_consequences() {
     if (!is_salvaged()) {
-      consequences_ = model::restore_consequences(*source_.format, files_, source_.store,
-                                                  guard_ != nullptr ? request_.target : "",
-                                                  request_.carries_over);
+      consequences_ =
+          model::restore_consequences(*source_.format, files_, source_.store,
+                                      guard_ != nullptr ? request_.target : "", !has_newer_jobs_);
     }
     if (has_newer_jobs_) {
       state_unheld_jobs();
@@ -363,7 +348,7 @@ class Restorer {
     if (guard_ != nullptr) {
       intent_ = model::intent_changes(*source_.format, files_, source_.store, request_.target);
       for (const model::IntentChange& change : intent_) {
-        if (!request_.carries_over || change.kind != model::IntentChange::Kind::policy) {
+        if (has_newer_jobs_ || change.kind != model::IntentChange::Kind::policy) {
           consequences_.push_back(model::consequence_of_intent(change));
         }
       }
@@ -489,6 +474,7 @@ class Restorer {
   RestoreRequest request_;
   const RestoreSource source_;
   std::string warning_;
+  std::string doubt_;
   std::vector<Consequence> consequences_;
   std::vector<model::IntentChange> intent_;
   std::unique_ptr<io::Directory> parent_;  // of the target

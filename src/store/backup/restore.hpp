@@ -4,7 +4,8 @@
 //   1. Check the target (restore_places.hpp), and the length of every file in the catalogue.
 //   2. Copy the store next to the target.
 //   3. Read the copy back and compare its SHA-256 sums with the catalogue. Add omitted holes.
-//   4. Swap it in (engine/replace/replace_whole.hpp). A store that returns to its place, or
+//   4. A queue holds the jobs that could run again, and keeps the settings of one that it replaces.
+//   5. Swap it in (engine/replace/replace_whole.hpp). A store that returns to its place, or
 //      replaces another, gets the journal of its backup with one more event.
 #pragma once
 
@@ -31,9 +32,6 @@ struct RestoreRequest {
   WriteRequest write = {};
   // Sees the consequences (model/consequences.hpp) before anything is written. May be empty.
   std::function<void(const Json& detail)> announce = {};
-  // A queue keeps its settings, and holds the jobs that could run again
-  // (model::JobQueueFormat::carry_over).
-  bool carries_over = false;
   model::StoreGuard* guard = nullptr;  // of the store to be replaced, if the caller holds it
   // If set, the store is made by this salvage of a damaged backup, whose consequences the caller
   // states. The catalogue's lengths must still match, but a verification replaces its hashes.
@@ -47,6 +45,8 @@ struct Restored {
   WriteReport report;  // the detail "original" names a store that was replaced and kept
   std::vector<Consequence> consequences = {};  // as in the detail
   std::string original = {};                   // likewise
+  // Why the backup may not belong in the place of the replaced store; empty if nothing shows that.
+  std::string doubt = {};
 };
 
 // The backup is only read. Errors: ErrorCode::damaged if it differs from its catalogue; EEXIST if

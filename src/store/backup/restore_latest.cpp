@@ -34,16 +34,12 @@ Result<std::vector<SeriesEntry>> series_for(io::FileSystem& files, const Restore
     narrow(
         [&](const SeriesEntry& entry) { return entry.origin.empty() || entry.origin == origin; });
   }
-  // A wrong directory must not replace a store with another one.
-  const bool is_foreign = !entries.empty() && entries.front().stem != model::copy_name(origin) &&
-                          std::ranges::count(entries, origin, &SeriesEntry::origin) == 0 &&
-                          request.replace;
   std::set<std::string> origins;
   for (const SeriesEntry& entry : entries) {
     origins.insert(entry.origin);
   }
   origins.erase("");
-  if (origins.size() > 1 || is_foreign) {
+  if (origins.size() > 1) {
     return fail(ErrorCode::invalid_argument, "usage",
                 base::format("this directory has backups of {}; {}name one of the backups instead",
                              base::join(origins, " and "),

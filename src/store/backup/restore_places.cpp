@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/shell_word.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/files/inner_swap.hpp"
 #include "engine/files/staging_directory.hpp"
@@ -13,6 +14,7 @@
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
 #include "model/missing_product.hpp"
+#include "model/repair_advice.hpp"
 #include "store/open.hpp"
 #include "store/output_place.hpp"
 
@@ -163,7 +165,9 @@ Result<bool> check_restore_target(std::span<const Format* const> formats, io::Fi
   }
   if (!request.replace) {
     return target_in_the_way(
-        target, "a store is already here; --replace moves it aside and restores in its place");
+        target, "a store is already here; to put the backup in its place, run `" +
+                    model::repair_command(target) + " --restore " + base::shell_word(source.store) +
+                    '`');
   }
   const auto named = parent.identity_of(io::split_path(target).name);
   if (!named || !named->same_object(*old)) {

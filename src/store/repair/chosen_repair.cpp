@@ -339,6 +339,9 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
   plan.report.method = RepairMethod::restore;
   plan.report.needs = model::consent_needed(way.facts);
   plan.report.consequences = std::move(tried->consequences);
+  if (!tried->doubt.empty() && !store.request.restore.empty()) {
+    plan.passed_over.push_back(model::consequence_of("follow_up", Bound::exact, 1, tried->doubt));
+  }
   if (salvaged) {
     std::ranges::move(salvaged->consequences, std::back_inserter(plan.report.consequences));
     plan.backup_trial = std::move(salvaged->trial);

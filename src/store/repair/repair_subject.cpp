@@ -71,7 +71,6 @@ SalvageRequest RepairSubject::salvage_request(std::span<const StoreBackup> copie
 RestoreRequest RepairSubject::restore_request(const std::string& backup, bool dry_run) {
   // A missing store may have come back since the plan was made, with its volume.
   RestoreRequest restoring{backup, path, held.has_value(), write_request(dry_run)};
-  restoring.carries_over = true;
   restoring.guard = held ? &held->guard() : nullptr;
   return restoring;
 }

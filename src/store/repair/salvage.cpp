@@ -16,6 +16,7 @@
 #include "engine/other_reading.hpp"
 #include "engine/replace/salvage_in_place.hpp"
 #include "engine/salvage_context.hpp"
+#include "model/descriptor.hpp"
 #include "model/repair_plan.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/repair/repair_ways.hpp"
@@ -24,7 +25,7 @@ namespace varve::store {
 
 namespace {
 
-// `varve restore` takes only a backup, and refuses one that is damaged.
+// A restore takes only a backup, and refuses one that is damaged.
 bool is_verified_backup(io::FileSystem& files, const std::string& copy) {
   const std::string place = io::split_path(copy).parent;
   return store_in_backup(files, place) && !place.ends_with(model::k_unverified_suffix);
@@ -67,10 +68,12 @@ Result<void> take_advice(const Format& format, io::FileSystem& files, const std:
     return {};
   }
   OfferedRestore& restore = out.restore.emplace(fill.restore_from);
-  restore.consequences = model::restore_consequences(format, files, restore.copy, path, false);
+  restore.consequences = model::restore_consequences(format, files, restore.copy, path, true);
   for (const model::IntentChange& change :
        model::intent_changes(format, files, restore.copy, path)) {
-    restore.consequences.push_back(model::consequence_of_intent(change));
+    if (change.kind != model::IntentChange::Kind::policy) {  // a queue keeps its own
+      restore.consequences.push_back(model::consequence_of_intent(change));
+    }
   }
   if (requested.report.verdict != Verdict::damaged || !is_verified_backup(files, restore.copy)) {
     return {};
@@ -79,7 +82,6 @@ Result<void> take_advice(const Format& format, io::FileSystem& files, const std:
   if (const RepairWay& last = ways.all().back(); last.kind == RepairWay::Kind::restore) {
     std::ranges::copy_if(last.consequences, std::back_inserter(restore.consequences),
                          [](const Consequence& one) { return one.count != 0; });
-    // Without --hold, which only `repair` has, a queue's restore would run jobs again.
     restore.is_recommended = ways.choice().index + 1 == ways.all().size() &&
                              model::facts_of(restore.consequences).wrong.count == 0;
   }
@@ -134,8 +136,11 @@ Result<void> finish_killed_swap(io::FileSystem& files, const std::string& path) 
 }
 
 Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std::string& path,
-                         const SalvageRequest& request, bool replace, FindingSink& findings,
+                         SalvageRequest request, bool replace, FindingSink& findings,
                          const AnnounceSalvage& announce) {
+  if (format.descriptor().repair.holds_jobs) {
+    request.options.emplace(k_hold_option, "1");
+  }
   Salvaged out;
   if (replace) {
     const auto before_acting = [&](const model::SalvageTrial& dry_run) -> Result<void> {

@@ -53,9 +53,10 @@ struct Salvaged {
 using AnnounceSalvage = std::function<void(const SalvageReport&)>;
 
 // Runs model::salvage_in_place() if `replace` is set, otherwise a SalvageSource, and fails as
-// they do. Ranks the other ways to repair the store (repair_ways.hpp).
+// they do. Ranks the other ways to repair the store (repair_ways.hpp). A queue holds each job that
+// may have run.
 Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std::string& path,
-                         const SalvageRequest& request, bool replace, FindingSink& findings,
+                         SalvageRequest request, bool replace, FindingSink& findings,
                          const AnnounceSalvage& announce = {});
 
 }  // namespace varve::store

@@ -34,9 +34,7 @@ class RepairImpact : public ::testing::TestWithParam<unsigned> {
   }
 
   Result<std::unique_ptr<JobStore>> open() {
-    JobStoreOptions options = queue_options(environment);
-    options.salvage_torn_tail = true;
-    return JobStore::open(files, k_jobs, options);
+    return JobStore::open(files, k_jobs, queue_options(environment));
   }
   std::string last_segment() {
     const Snapshot snapshot = take_snapshot(files, k_jobs, k_entry_limit).value();
@@ -114,10 +112,9 @@ class RepairImpact : public ::testing::TestWithParam<unsigned> {
 };
 INSTANTIATE_TEST_SUITE_P(Versions, RepairImpact, ::testing::Values(1U, 2U));
 
-TEST_P(RepairImpact, ASalvageNamesTheJobsThatRunAgainOrVanishBeforeItActs) {
+TEST_P(RepairImpact, ASalvageNamesTheJobsThatItHoldsOrLosesBeforeItActs) {
   damage_record(7);  // the start of job 2
-  const std::string expected =
-      "jobs_run_again=2[2 3] jobs_may_run_again<=1[4] jobs_vanish=1[5] jobs_may_vanish<=1";
+  const std::string expected = "jobs_held=3[2 3 4] jobs_vanish=1[5] jobs_may_vanish<=1";
   EXPECT_EQ(told(), expected);
   const std::uint64_t before = files.hash();
   std::string announced;
@@ -126,15 +123,17 @@ TEST_P(RepairImpact, ASalvageNamesTheJobsThatRunAgainOrVanishBeforeItActs) {
     EXPECT_EQ(files.hash(), before);
   });
   EXPECT_EQ(announced, expected);
+  EXPECT_EQ(run_all(), "");
+  EXPECT_EQ(release(""), 3U);
   EXPECT_EQ(run_all(), "234");
 }
 
 TEST_P(RepairImpact, TheRecommendedWayKeepsTheLaterEventsAndHoldsTheDoubtfulJobs) {
   damage_record(7);
   const std::vector<model::Way> ways = salvage({}).ways;
-  ASSERT_EQ(ways.size(), 4U);
+  ASSERT_EQ(ways.size(), 2U);
   const model::Way& best = *std::ranges::find_if(ways, &model::Way::recommended);
-  EXPECT_EQ(best.added, (Options{{"hold", "1"}, {"renumber", "1"}}));
+  EXPECT_EQ(best.added, (Options{{"renumber", "1"}}));
   EXPECT_EQ(summary(salvage(best.added, true).report.detail),
             "jobs_held=2[2 4] jobs_may_vanish<=1");
   EXPECT_EQ(run_all(), "5");
@@ -158,12 +157,12 @@ TEST_P(RepairImpact, AJobThatLostAWholeRunIsHeld) {
   for (const std::uint64_t sequence : {13U, 14U, 15U}) {
     damage_record(sequence);
   }
-  EXPECT_EQ(told({{"hold", "1"}, {"renumber", "1"}}), "jobs_held=1[4] jobs_may_vanish<=3");
+  EXPECT_EQ(told({{"renumber", "1"}}), "jobs_held=1[4] jobs_may_vanish<=3");
 }
 
 TEST_P(RepairImpact, HoldsSurviveCompactionAndAnotherSalvage) {
   damage_record(7);
-  salvage({{"hold", "1"}}, true);
+  salvage({}, true);
   ASSERT_TRUE(GetParam() == 1 || open().value()->compact());
   flip(last_segment(), 10);
   EXPECT_EQ(summary(salvage({}, true).report.detail), "");
@@ -173,12 +172,12 @@ TEST_P(RepairImpact, HoldsSurviveCompactionAndAnotherSalvage) {
 
 TEST_P(RepairImpact, ADamagedListOfHoldsReleasesNothing) {
   damage_record(7);
-  salvage({{"hold", "1"}, {"renumber", "1"}}, true);
+  salvage({{"renumber", "1"}}, true);
   flip("/jobs/.varve-held", 30);
   EXPECT_EQ(open().error().reason, "damaged_holds");
   FindingList findings;
   EXPECT_EQ(verify(findings).verdict, Verdict::damaged);
-  EXPECT_EQ(summary(salvage({{"hold", "1"}}, true).report.detail), "jobs_held=3[2 4 5]");
+  EXPECT_EQ(summary(salvage({}, true).report.detail), "jobs_held=3[2 4 5]");
   EXPECT_EQ(run_all(), "");
 }
 
@@ -198,26 +197,29 @@ TEST_P(RepairImpact, ALastSegmentWithoutItsHeaderIsALossOfUnknownSize) {
     FindingList findings;
     EXPECT_EQ(verify(findings).unknown_records, 1U) << size;
     EXPECT_FALSE(open());
-    EXPECT_EQ(told(), "jobs_may_run_again<=2[4 5] jobs_may_vanish>=0");
+    EXPECT_EQ(told(), "jobs_held=2[4 5] jobs_may_vanish>=0");
   }
   ASSERT_TRUE(files.erase(last_segment()));
+  ASSERT_TRUE(files.erase("/jobs/.varve-end"));
   FindingList findings;
   verify(findings);
   EXPECT_EQ(findings.findings().at(0).code, "no_active_segment");
 }
 
-TEST_P(RepairImpact, ATornTailHoldsJobsOnlyOnRequest) {
+TEST_P(RepairImpact, ATornTailHoldsJobsUnlessAWriterSalvagesIt) {
   ASSERT_TRUE(files.set_size(last_segment(), offset_of(11) + 30));
-  EXPECT_EQ(told(), "end_unfinished>=0");
+  ASSERT_TRUE(files.erase("/jobs/.varve-end"));
+  EXPECT_EQ(told(), "jobs_held=1[4]");
+  EXPECT_EQ(told({{"hold", "1"}}), told());
   EXPECT_TRUE(salvage({}).ways.empty());
-  EXPECT_EQ(told({{"hold", "1"}}), "jobs_held=1[4]");
+  EXPECT_EQ(run_all(), "4");
 }
 
 TEST_P(RepairImpact, AFlippedVersionIsRepairedInPlace) {
   flip(GetParam() == 1 ? "/jobs/STORE" : "/jobs/CURRENT", k_version_at);
   EXPECT_EQ(summary(salvage({}, true).report.detail), "");
   flip(last_segment(), offset_of(10) + k_version_at);
-  salvage({{"renumber", "1"}, {"hold", "1"}}, true);
+  salvage({{"renumber", "1"}}, true);
   EXPECT_EQ(run_all(), "5");
 }
 
@@ -242,7 +244,7 @@ TEST_P(RepairImpact, ARestoreNamesTheJobsThatRunAgainOrVanish) {
 
 TEST_P(RepairImpact, ARestoreNamesAJobThatTheBackupHoldsAndThatHasRunSince) {
   flip(last_segment(), offset_of(10) + k_version_at);
-  salvage({{"renumber", "1"}, {"hold", "1"}}, true);
+  salvage({{"renumber", "1"}}, true);
   ASSERT_TRUE(files.copy_from(files, k_jobs, "/saved"));
   EXPECT_TRUE(restore_impact(files, "/saved", k_jobs, false).empty());
   const std::uint64_t released = release("");

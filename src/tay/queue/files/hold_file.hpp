@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The jobs that `salvage --hold` keeps from starting until the operator releases them. The format
-// has no such state, so they are in a file in the store's root, which the original engine ignores.
-// It is a series of records whose sequences count down to 1, so that a cut is noticed. Each payload
-// has entries of
+// The jobs that a repair or a restore keeps from starting until the operator releases them. The
+// format has no such state, so they are in a file in the store's root, which the original engine
+// ignores. It is a series of records whose sequences count down to 1, so that a cut is noticed.
+// Each payload has entries of
 //
 //   job id (16) | inserted_at (8)
 #pragma once

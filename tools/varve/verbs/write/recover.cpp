@@ -48,7 +48,7 @@ const Registration k_recover({
                  {"recover --dry-run events.jss", "show what would be written, change nothing"}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_recover,
-    .page = "docs/reference/superseded.md",
+    .page = "docs/reference/repair.md",
 });
 
 }  // namespace

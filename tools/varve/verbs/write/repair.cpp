@@ -39,15 +39,6 @@ std::string plan_line(const Session& session, const std::string& text, std::size
   return out;
 }
 
-// The formats do not know how the user has named the store.
-std::string with_store_named(std::string message, const std::string& path) {
-  constexpr std::string_view k_placeholder = " STORE --";
-  if (const std::size_t at = message.find(k_placeholder); at != std::string::npos) {
-    message.replace(at, k_placeholder.size(), ' ' + base::shell_word(path) + " --");
-  }
-  return message;
-}
-
 std::size_t lines_in(const std::string& text) {
   return static_cast<std::size_t>(std::ranges::count(text, '\n'));
 }

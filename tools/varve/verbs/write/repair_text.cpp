@@ -2,6 +2,7 @@
 #include "verbs/write/repair_text.hpp"
 
 #include "base/format.hpp"
+#include "model/repair_advice.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
@@ -11,11 +12,18 @@ namespace varve::cli {
 
 namespace {
 
+// The message, which names the store that the command writes.
+std::string consequence_message(const Session& session, const model::Consequence& consequence) {
+  const Arguments& arguments = session.arguments();
+  return with_store_named(consequence.message, session.has("output") ? arguments.value("output")
+                                                                     : arguments.operands.front());
+}
+
 std::string consequence_line(const Session& session, const model::Consequence& consequence,
                              std::size_t indent) {
   return std::string(indent, ' ') +
-         terminal::wrap_words(terminal::printable(consequence.message), session.width(),
-                              indent + 2) +
+         terminal::wrap_words(terminal::printable(consequence_message(session, consequence)),
+                              session.width(), indent + 2) +
          '\n';
 }
 
@@ -71,11 +79,19 @@ std::string restore_text(const Session& session, const store::Salvaged& salvaged
   return "A restore may keep what cannot be filled, but loses all that is newer than the copy:\n" +
          ways_text(session,
                    {{{}, salvaged.restore->consequences, salvaged.restore->is_recommended}},
-                   (is_backup ? "varve restore --replace " : "cp -a ") + shell_word(copy),
-                   is_backup ? "-o " + shell_word(report.path) : "NEW");
+                   is_backup ? model::repair_command(report.path) + " --restore" : "cp -a",
+                   shell_word(copy) + (is_backup ? "" : " NEW"));
 }
 
 }  // namespace
+
+std::string with_store_named(std::string message, const std::string& path) {
+  constexpr std::string_view k_placeholder = " STORE --";
+  if (const std::size_t at = message.find(k_placeholder); at != std::string::npos) {
+    message.replace(at, k_placeholder.size(), ' ' + shell_word(path) + " --");
+  }
+  return message;
+}
 
 std::string affected_item_line(const Json& item) { return "  " + affected_item_text(item) + '\n'; }
 
@@ -108,7 +124,7 @@ void announce_consequences(Session& session, const Json& detail) {
   }
   for (const model::Consequence& consequence : model::consequences_in(detail)) {
     if (consequence.harm != model::Harm::none) {
-      session.warn_once(consequence.message);
+      session.warn_once(consequence_message(session, consequence));
     }
   }
 }

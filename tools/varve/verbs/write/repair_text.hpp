@@ -15,6 +15,9 @@ namespace varve::cli {
 // One line, indented, for what a consequence affects.
 std::string affected_item_line(const Json& item);
 
+// Puts `path` into the command that a consequence advises. The formats do not know that name.
+std::string with_store_named(std::string message, const std::string& path);
+
 // Empty if `detail` has none. With --list, each is followed by what it affects.
 std::string consequences_text(const Session& session, const Json& detail);
 

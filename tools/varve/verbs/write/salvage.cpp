@@ -8,7 +8,6 @@
 #include "cli/open.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/fill_rules.hpp"
-#include "model/effect.hpp"
 #include "model/repair_advice.hpp"
 #include "model/table_options.hpp"
 #include "store/repair/repair_backups.hpp"
@@ -126,23 +125,16 @@ std::string damaged_values_text(const Session& session, const SalvageReport& rep
   return needs_backup != nullptr ? out + *needs_backup->as_text() + '\n' : out;
 }
 
-// The commands for what only the operator can know: the copy's history, and whether a crash came.
-std::string doubt_hints(const Session& session, const Format& format,
-                        const store::Salvaged& salvaged, const std::string& command,
-                        const std::string& operands) {
-  const bool may_hold = format.descriptor().job_queue != nullptr && !session.has("hold");
-  if (const std::uint64_t count = salvaged.untaken_records; count != 0) {
-    return base::format(
-        "{} --fill-unproven{} {}\n    takes {} more from the copy; choose it unless the store was "
-        "restored, or truncated on purpose, since\n",
-        command, may_hold ? " --hold" : "", operands, counted(count, "record"));
+// The command for what only the operator can know: the copy's history.
+std::string unproven_fill_hint(const store::Salvaged& salvaged, const std::string& command,
+                               const std::string& operands) {
+  if (salvaged.untaken_records == 0) {
+    return {};
   }
-  if (may_hold && model::has_effect(salvaged.report.consequences, "end_unfinished")) {
-    return base::format(
-        "{} --hold {}\n    holds every unfinished job; choose it unless a crash explains the end\n",
-        command, operands);
-  }
-  return {};
+  return base::format(
+      "{} --fill-unproven {}\n    takes {} more from the copy; choose it unless the store was "
+      "restored, or truncated on purpose, since\n",
+      command, operands, counted(salvaged.untaken_records, "record"));
 }
 
 bool takes_unproven(const model::Way& way) {
@@ -179,7 +171,7 @@ std::string replace_hints(const Session& session, const Format& format,
   const std::string command = "  varve salvage --replace" + repeated_options(session);
   std::string doubts;
   if (std::ranges::none_of(salvaged.ways, takes_unproven)) {
-    doubts = doubt_hints(session, format, salvaged, command, shell_word(report.path));
+    doubts = unproven_fill_hint(salvaged, command, shell_word(report.path));
   } else {
     doubts = "  Omit --fill-unproven if the store was since restored, or truncated on purpose.\n";
   }
@@ -212,8 +204,7 @@ std::string replace_hints(const Session& session, const Format& format,
 }
 
 // The original is kept, so a replacement that was not the least harmful one can be made again.
-std::string better_way_hint(const Session& session, const Format& format,
-                            const store::Salvaged& salvaged) {
+std::string better_way_hint(const Session& session, const store::Salvaged& salvaged) {
   const auto best = std::ranges::find_if(salvaged.ways, &model::Way::recommended);
   const Json* const original = salvaged.report.detail.find("original");
   if (original == nullptr) {
@@ -225,9 +216,8 @@ std::string better_way_hint(const Session& session, const Format& format,
   const std::string command = "varve salvage" + repeated_options(session);
   const std::string operands = shell_word(*original->as_text()) + " -o NEW";
   const bool is_better = best != salvaged.ways.end() && !best->added.empty();
-  const std::string way = is_better
-                              ? ways_text(session, {*best}, command, operands)
-                              : doubt_hints(session, format, salvaged, "  " + command, operands);
+  const std::string way = is_better ? ways_text(session, {*best}, command, operands)
+                                    : unproven_fill_hint(salvaged, "  " + command, operands);
   if (way.empty()) {
     return {};
   }
@@ -352,7 +342,7 @@ Result<int> run_salvage(Session& session, const std::string& path) {
   } else {
     session.print_report(report_text(session, *target.format, *salvaged));
     if (replace) {
-      session.print_report(better_way_hint(session, *target.format, *salvaged));
+      session.print_report(better_way_hint(session, *salvaged));
     } else if (const std::string hints = replace_hints(session, *target.format, *salvaged);
                !hints.empty()) {
       session.print_report((report.target.empty() ? "" : session.style().bold("next") + '\n') +
@@ -376,7 +366,8 @@ const Registration k_salvage({
         "store of the same format, and a lost+found directory with the unrecognised raw bytes and "
         "the receipt salvage.json. That directory is inside NEW, or next to it as NEW.lost+found "
         "if the store is a file or allows no extra directory. Other files in the store are copied, "
-        "saved in lost+found, or reported as left behind. The output appears atomically.\n\n"
+        "saved in lost+found, or reported as left behind. The output appears atomically. A queue "
+        "holds each job that may have run, until `varve job release`.\n\n"
         "With --replace, the new store replaces STORE and keeps its owner and mode; the original "
         "is renamed to STORE.before-salvage-TIME, or kept inside a STORE that cannot be renamed. "
         "This is refused while a writer has the store "
@@ -413,7 +404,7 @@ const Registration k_salvage({
     .shared = k_json_option | k_open_options | k_findings_option | k_dry_run_option |
               k_read_progress,
     .run = run_salvage,
-    .page = "docs/reference/superseded.md",
+    .page = "docs/reference/repair.md",
 });
 
 }  // namespace

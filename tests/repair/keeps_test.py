@@ -12,7 +12,7 @@ from pathlib import Path
 
 import varve
 from queue_backup_test import VARVE, QueueTest, job_id, segments
-from short_logs import open_short
+from short_logs import create_short
 
 PAGE = 4096
 
@@ -31,7 +31,7 @@ class Consumers(QueueTest):
 
     def outbox(self, payloads, places, dropped=0):
         shutil.rmtree("outbox", ignore_errors=True)
-        with open_short("outbox", segment_bytes=4000) as log:
+        with create_short("outbox", segment_bytes=4000) as log:
             log.append_batch(payloads)
             for place in places:
                 with varve.Consumer("outbox", str(place)) as consumer:

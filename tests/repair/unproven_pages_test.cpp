@@ -67,8 +67,14 @@ class UnprovenPages : public ::testing::TestWithParam<LedgerUse> {
     }
   }
 
+  // Without a version, whose mark would change which pages are reused.
+  kladde::Document<Ledger> open_ledger() {
+    using File = kladde::Document<Ledger>;
+    return done(disk.identity_of(k_path) ? File::open(disk, k_path) : File::create(disk, k_path));
+  }
+
   void run_program(LedgerUse use, bool only_adds = false) {
-    auto document = done(kladde::Document<Ledger>::open_evolving(disk, k_path));
+    auto document = open_ledger();
     for (int flush = 0; flush < use.flushes; ++flush) {
       for (int i = 0; i < use.changes_per_flush; ++i) {
         change(document, only_adds);
@@ -162,7 +168,7 @@ class ReusedPages : public UnprovenPages {
   }
 
   void add_note() {
-    auto document = done(kladde::Document<Ledger>::open_evolving(disk, k_path));
+    auto document = open_ledger();
     done(document.root().field(&Ledger::notes).push_back(next_text()));
     done(document.root().field(&Ledger::accounts).put(next_text(), next_text()));
     done(document.close());

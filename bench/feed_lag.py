@@ -105,7 +105,8 @@ class Stream:
 
 
 class Feed:
-    def __init__(self, stack: contextlib.ExitStack, stream: Stream, program: str, *more: str) -> None:
+    def __init__(self, stack: contextlib.ExitStack, stream: Stream, program: str,
+                 *more: str) -> None:
         work = pathlib.Path(stack.enter_context(scratch_directory()))
         (work / "lexicons").mkdir()
         (work / "lexicons/note.json").write_text(json.dumps(LEXICON), encoding="utf-8")

@@ -12,8 +12,14 @@ from mock_quirks import LIST, STATUS
 from recording import varve, wait_until
 
 
+def listing_requests(server):
+    """All but those for an author's profile."""
+    return [one for one in server.requests
+            if one.query.get("collection") != "app.bsky.actor.profile"]
+
+
 def requests_for(account):
-    return [one for one in account.server.requests if account.did in one.query.values()]
+    return [one for one in listing_requests(account.server) if account.did in one.query.values()]
 
 
 class Statuses(ApplicationTest):
@@ -197,7 +203,7 @@ class Statuses(ApplicationTest):
         for account in ada, bob, dan:
             account.put(NOTE, "x", {"text": "x"})
         self.assertIn("--max-accounts", self.feed("--max-accounts", 3))
-        self.assertEqual(self.server.requests, [])
+        self.assertEqual(listing_requests(self.server), [])
         self.feed("--max-accounts", 3)
         self.feed()
         self.assertIn("d", self.shown())

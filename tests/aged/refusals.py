@@ -64,7 +64,7 @@ OF_STORES = [
      "only an archive has URIs"),
     ("python.value", "queue recording", "*", (64,), "expected a job id|not a seq",
      "only a document has a root"),
-    ("sql.posts.* python.table export.follow export.postgres", "not-recording", "*", (64,),
+    ("sql.posts.* python.table", "not-recording", "*", (64,),
      "posts.*(tables are|has) log", "only an archive has typed tables"),
     ("explorer.table explorer.tables explorer.accounts explorer.activity", "not-recording", "*",
      (), "not an archive", "only an archive has typed tables"),
@@ -73,7 +73,8 @@ OF_STORES = [
     ("index", "not-recording", "*", (64,), "only a local jss archive", "only an archive has one"),
     ("feed record mirror", "not-recording", LOCAL, (73,), "this is an? \\w+ store",
      "they write only archives"),
-    ("record.from mirror.from", "*", LOCAL, (64,), "the first operand", "they need a server"),
+    ("record.from mirror.from feed.from feed.postgres", "*", LOCAL, (64,), "the first operand",
+     "they need a server"),
     (QUEUE_OWNERS, "not-queue", LOCAL, (66, 73), "not empty|not a directory|"
      "data directory", "these calls are for a queue"),
     ("job.* explorer.jobs", "not-queue", "*", (64,), "for job stores", "only a queue has jobs"),
@@ -94,11 +95,11 @@ OF_ADDRESSES = [
      "an address can only be read, and only by the calls that take every format"),
     ("*", "not-recording", "served", (64, 66), NO_ARCHIVE, "a server offers only archives"),
     ("*", "log queue", "web", (64, 66), NO_ARCHIVE, "a web server cannot list a directory"),
-    ("follow python.follow export.follow export.postgres", "*", REMOTE, (64,),
+    ("follow python.follow", "*", REMOTE, (64,),
      "cannot be followed|local archive|no such table", "nothing reports changes at an address"),
     ("verify.receipt", "*", REMOTE, (64,), "receipts", "nothing reports changes at an address"),
-    ("mirror.from record.from", "*", "web bucket offsite", (64, 66), "first operand|404|address",
-     "they need an archive's server"),
+    ("mirror.from record.from feed.from feed.postgres", "*", "web bucket offsite", (64, 66),
+     "first operand|404|address", "they need an archive's server"),
 ]
 OF_LOCAL_PLACES = [
     ("repair repair.restore *.repair", "*", "backup", (64,), "this is a backup", "a backup stays as it was made"),

@@ -165,7 +165,7 @@ class Services(unittest.TestCase):
     def test_the_assertions_of_the_units_hold_once_the_pages_are_followed(self):
         guards = [guard.replace("/var/lib", str(self.home))
                   for text, _ in units() for guard in re.findall(r"^Assert.*", text, re.M)]
-        self.assertEqual(len(guards), 3)
+        self.assertEqual(len(guards), 2)
         self.shell("mkdir -p varve/feed varve-app")
         for guard in guards:
             self.shell(f"systemd-analyze condition {guard}", code=1)
@@ -186,33 +186,31 @@ class Services(unittest.TestCase):
             command = re.sub(r"https://\S+", lambda _: next(addresses), command)
             return self.start(command.replace("/var/lib", root), "")[0]
 
-        def has_post_after(seq, root, services):
-            for service in services:
-                if service.poll() is not None:
-                    self.fail(service.stdout.read())
+        def has_post_after(seq, root, service):
+            if service.poll() is not None:
+                self.fail(service.stdout.read())
+            if root == "record":
+                return self.shell(f"varve cat {root}/varve/feed --seq {seq + 1}.. --limit 1")
             path = self.home / root / "varve-app/app.db"
             with contextlib.closing(sqlite3.connect(path, timeout=PATIENCE_S)) as database:
                 return (database.execute("pragma table_info(posts)").fetchall()
                         and database.execute("select 1 from posts where seq > ?", [seq]).fetchall())
 
-        for root, verbs in (("one", ["feed"]), ("two", ["record", "export"])):
+        for root in "feed", "record":
             self.shell(f"mkdir -p {root}/varve {root}/varve-app && touch {root}/varve-app/app.db")
             self.shell(f"varve init --format jss {root}/varve/feed")
             for _ in range(2):
                 seq = json.loads(self.shell("varve cat archive --reverse --limit 1"))["seq"]
-                services = [start_unit(verb, root) for verb in verbs]
-                self.assertTrue(wait_until(functools.partial(has_post_after, seq, root, services)))
-                for service in services:
-                    service.terminate()
-                    self.assertEqual(service.wait(PATIENCE_S), 0, service.stdout.read())
+                service = start_unit(root, root)
+                self.assertTrue(wait_until(functools.partial(has_post_after, seq, root, service)))
+                service.terminate()
+                self.assertEqual(service.wait(PATIENCE_S), 0, service.stdout.read())
 
-    def test_the_recorder_and_the_exporter_accept_empty_stores(self):
-        self.shell("varve init --format jss feed && touch app.db")
+    def test_the_recorder_accepts_an_empty_archive(self):
+        self.shell("varve init --format jss feed")
         recorded = self.shell(f"varve record {self.source()} feed --from 1 --limit 1")
         self.assertIn("recorded 1 event", recorded)
         self.assertNotIn("created", recorded)
-        self.assertIn("at seq 1", self.shell(
-            "varve export feed --follow --table posts -o app.db --idle-exit 0"))
 
     def test_the_feed_accepts_an_empty_database(self):
         self.shell("touch app.db")

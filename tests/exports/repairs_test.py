@@ -152,8 +152,8 @@ class AnyRepair(Feeding):
         for load in SAFELY, ["--reconcile"]:
             self.assertIn("will remove 0 row(s) from posts, add 0", self.catch_up(*load))
             self.expect_model()
-        self.assertRegex(self.catch_up("--reconcile", "--trust-archive"),
-                         r"(?s)will remove 1 row\(s\) from posts, add 1 and change 1.*deleted 1 row")
+        said = self.catch_up("--reconcile", "--trust-archive")
+        self.assertRegex(said, "(?s)will remove 1 row.* posts, add 1 and change 1.*deleted 1 row")
         self.catch_up(*SAFELY, "--trust-archive", code=64)
 
     def test_a_salvages_gap_is_judged_by_its_bounds(self):
@@ -176,7 +176,8 @@ class AnyRepair(Feeding):
         (self.feed / "seg_0000000001.jss").unlink()
         run("salvage", self.feed, "--replace", code=None)
         self.catch_up()
-        self.db.run("drop table varve_gap_bounds; drop table varve_missed; drop table varve_reached")
+        for table in "gap_bounds", "missed", "reached":
+            self.db.run(f"drop table varve_{table}")
         self.catch_up()
         self.assertEqual(self.db.rows("select * from varve_gap_bounds"), [("2 2 - -", "missed")])
         self.assertEqual(self.db.rows("select count(*) from varve_missed"), [(1,)])
@@ -326,6 +327,7 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
                        drop table varve_gap_bounds; create publication p for all tables""")
         self.append(commit(0, 0, kind="delete"), marker(1, "sync"), status(1))
         self.accept_gap(1)
+        self.append(commit(0, 2))
         for more in [], ["--reconcile", "--columns", "*,record", *LIKES]:
             self.catch_up(*more)
             self.expect_model()

@@ -165,7 +165,7 @@ class StoredLexicons(AppTest):
             for name in ("status", STATUS):
                 self.assertIn("hello", varve(*words, self.archive, "--table", name).stdout)
         varve("export", self.archive, "--table", "*", "--to", "csv", "-o", self.directory / "all")
-        self.assertIn("hello", (self.directory / "all/status.csv").read_text())
+        self.assertIn("hello", "".join(table.read_text() for table in self.directory.glob("all/*")))
 
     def test_a_damaged_note_costs_only_the_tables_until_the_next_start(self):
         (self.archive / "varve-lexicons.json").write_text("{")

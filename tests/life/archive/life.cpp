@@ -36,7 +36,7 @@ std::vector<ArchiveLife::Step> ArchiveLife::steps_of_readers() {
   using database::Trust;
   const auto some_trust = [this] { return one_in(2) ? Trust::database : Trust::neither; };
   return {
-      {"export", 13, [this] { database_.follow(); }},
+      {"export", 13, [=, this] { database_.follow(some_trust()); }},
       {"reconcile", 5,
        [=, this] { database_.reconcile(one_in(12) ? Trust::archive : some_trust()); }},
       {"new column", 2, [=, this] { database_.add_column(some_trust()); }},

@@ -60,7 +60,7 @@ class LifeDatabase final : database::ArchiveKeeper, database::DatabaseObserver {
     options_.keeper = this;
   }
 
-  Printed follow(Trust trust = Trust::neither, bool reconciles = false) {
+  Printed follow(Trust trust, bool reconciles = false) {
     database::DatabaseCounters counters;
     const Printed done = call(trust, reconciles, counters);
     if (columns_of("varve_place").empty()) {
@@ -110,7 +110,13 @@ class LifeDatabase final : database::ArchiveKeeper, database::DatabaseObserver {
     return done;
   }
 
-  Printed reconcile(Trust trust) { return follow(trust, true); }
+  // An ordinary run may have passed the gaps first, so that only the database's notes show them.
+  Printed reconcile(Trust trust) {
+    if (tables_[0].exists && !life_.one_in(2)) {
+      follow(Trust::neither);
+    }
+    return follow(trust, true);
+  }
 
   void add_column(Trust trust) {
     if (!tables_[0].exists) {
@@ -124,7 +130,9 @@ class LifeDatabase final : database::ArchiveKeeper, database::DatabaseObserver {
     const Printed done = follow(trust);
     fills_column_ = false;
     has_column_ = std::ranges::count(columns_of("posts"), "record") != 0 &&
-                  run("select 1 from varve_columns where definition like ' %'").empty();
+                  run("select 1 from varve_columns where definition like ' %' "
+                      "and definition not like ' unchecked %'")
+                      .empty();
     if (!has_column_) {
       return;
     }

@@ -2,8 +2,8 @@
 """What varve.tasks and huey on SQLite cost besides their jobs, for job_tasks.py.
 
 All three figures are processor time. That of an enqueue includes the job server's share. An idle
-queue is a worker with four threads and its default settings, and Varve's server. The import
-includes the declaration of a task, and uses the whole package, which must be on the PYTHONPATH."""
+queue is a worker with four threads and its default settings, and Varve's server. The import uses
+the whole package, which must be on the PYTHONPATH."""
 import collections
 import contextlib
 import os
@@ -31,9 +31,10 @@ app = App("jobs", start_server=False){TASK}enqueue = send.enqueue""",
 app = huey.SqliteHuey(filename="huey.db", fsync=True){TASK}enqueue = send"""}
 WORKERS = {"varve": "varve.tasks shop --quiet --threads 4",
            "huey": "huey.bin.huey_consumer shop.app -q -w 4 -k thread"}
+PACKAGES = {"varve": "varve.tasks", "huey": "huey"}
 IMPORT = """import time
 began = time.process_time()
-import shop
+import {}
 print(time.process_time() - began)"""
 PRODUCER = f"""import shop, time
 shop.enqueue("", 0)
@@ -76,8 +77,8 @@ def costs(queue: str) -> Iterator[tuple[str, str, float]]:
         (directory / "shop.py").write_text(MODULES[queue])
         servers = [stack.enter_context(server(str(VARVE), directory / "jobs", "--create"))
                    ] if queue == "varve" else []
-        timed(directory, IMPORT)
-        yield "import", "ms", timed(directory, IMPORT) * 1000
+        timed(directory, importing := IMPORT.format(PACKAGES[queue]))
+        yield "import", "ms", timed(directory, importing) * 1000
         yield "idle queue", "% of a core", idle_share(directory, queue, servers) * 100
         before = processor_seconds(servers)
         seconds = timed(directory, PRODUCER) + processor_seconds(servers) - before

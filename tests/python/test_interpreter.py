@@ -73,7 +73,7 @@ app.task(name="typed", typed=True)(lambda: None)
 import sys
 from varve.tasks import App, GiveUp, current_job
 App("jobs").task(name="plain")(lambda: None)
-print({"asyncio", "subprocess", "varve._varve"} & sys.modules.keys())
+print({"asyncio", "varve._varve"} & sys.modules.keys())
 import varve
 print(varve.Error("made here").exit_code, varve.__version__ == varve.version())
 """, self.scratch)

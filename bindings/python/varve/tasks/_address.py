@@ -3,13 +3,12 @@
 import contextlib
 import fcntl
 import os
+import shlex
 import socket
 import struct
 import weakref
 from collections.abc import Callable
 from typing import Protocol
-
-lazy import shlex
 
 _NOTE = ".varve-socket"
 OWNER_LOCK = ".tay-owner.lock"

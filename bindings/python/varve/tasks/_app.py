@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """An application's queue, and the declarations of its tasks."""
+import importlib
 import os
 import re
 import sys
@@ -53,6 +54,14 @@ def _address_of(path: _Path, socket: _Path | None,
     return Address(os.path.abspath(path), os.path.abspath(socket) if socket else None)
 
 
+def _import_while_root() -> None:
+    """What a call may need. A web server that starts as root and loads its application first then
+    becomes a user who may be unable to read Python's files."""
+    if os.geteuid() == 0:
+        for name in "subprocess", "._log":
+            importlib.import_module(name, __package__)
+
+
 def _name_of(function: Callable[..., Any]) -> str:
     module = function.__module__
     if module in ("__main__", "__mp_main__"):  # the worker imports it under its real name
@@ -97,6 +106,7 @@ class App:
         if async_jobs is not None and (type(async_jobs) is not int
                                        or not 1 <= async_jobs <= MAX_ASYNC_JOBS):
             raise ValueError(f"async_jobs must be an integer from 1 to {MAX_ASYNC_JOBS}")
+        _import_while_root()
         self._lease_seconds = milliseconds("lease", lease) / 1000
         if not _MIN_LEASE_SECONDS <= self._lease_seconds <= _MAX_LEASE_SECONDS:
             raise ValueError("lease must be from 2 seconds to an hour")

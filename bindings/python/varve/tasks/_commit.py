@@ -5,6 +5,7 @@ Whatever the server would refuse is refused beforehand, while the caller can sti
 _backlog.py takes over at the commit."""
 import datetime
 import json
+import shlex
 import time
 import weakref
 from collections.abc import Callable
@@ -13,7 +14,6 @@ from typing import Any
 from ._client import unframe
 from ._values import REFERENCE_ADVICE, Message
 
-lazy import shlex
 lazy from ._backlog import Backlog
 lazy from ._log import log
 

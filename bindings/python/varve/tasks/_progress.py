@@ -5,9 +5,8 @@ A report only replaces the previous one in memory, so a task may make one for ea
 worker's next heartbeat takes the latest to the server."""
 import contextvars
 import dataclasses
-
-lazy import decimal
-lazy import numbers
+import numbers
+from typing import Any
 
 _MAX_MESSAGE_LENGTH = 200
 
@@ -37,9 +36,10 @@ current_reporter: contextvars.ContextVar[Reporter | None] = contextvars.ContextV
     "reporter", default=None)
 
 
-def _amount(name: str, value: object) -> float:
+def _amount(name: str, value: Any) -> float:
     """Also takes a Decimal and the numbers of NumPy, which JSON does not."""
-    if not isinstance(value, (numbers.Real, decimal.Decimal)):
+    is_number = isinstance(value, numbers.Number) and not isinstance(value, complex)
+    if not is_number:
         raise TypeError(f"{name} must be a number, not {value!r}")
     if not 0 <= float(value) < 2**63:
         raise ValueError(f"{name} must be from 0 to 2**63, not {value!r}")

@@ -12,7 +12,6 @@ from collections.abc import Sequence
 from ._address import OWNER_LOCK, Address, has_server
 from ._client import QueueError, not_inherited
 
-lazy import pathlib
 lazy import shutil
 lazy import subprocess
 lazy import tempfile
@@ -27,8 +26,10 @@ _SERVER_NOTE = ".varve-server"
 
 
 def _program() -> str | None:
-    bundled = pathlib.Path(__file__).parents[1] / "bin"
-    return shutil.which("varve", path=bundled) or shutil.which("varve")
+    """The wheel's own, or else the first on the PATH."""
+    bundled = os.path.join(os.path.dirname(os.path.dirname(__file__)), "bin")
+    paths = (os.path.join(directory, "varve") for directory in [bundled, *os.get_exec_path()])
+    return next((path for path in paths if os.path.isfile(path) and os.access(path, os.X_OK)), None)
 
 
 class _Server:
@@ -139,7 +140,8 @@ class StandIn(_Server):
     def _has_note(self) -> bool:
         """Whether a permanent server has served this very store, and not only its original."""
         try:
-            note = json.loads(pathlib.Path(self._path, _SERVER_NOTE).read_bytes())
+            with open(os.path.join(self._path, _SERVER_NOTE), "rb") as file:
+                note = json.load(file)
         except (OSError, ValueError):
             return False
         return isinstance(note, dict) and note.get("store") == self._address.token()

@@ -5,6 +5,7 @@ import datetime
 import functools
 import inspect
 import os
+import shlex
 import sys
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from typing import Any, Generic, ParamSpec, TypeVar, overload
@@ -16,8 +17,6 @@ from ._producer import in_thread
 from ._terms import LockPattern, checked_lock, expiry_options, timeout_ms
 from ._values import Duration, Message, check_arguments, milliseconds, signature_of
 
-lazy import random
-lazy import shlex
 lazy from ._app import App
 lazy from ._sqlalchemy import WaitingJobs
 lazy from ._typed import Signature  # which needs pydantic
@@ -239,7 +238,7 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
         attempt, wait, most = order["attempt"], self._backoff_ms, self._max_backoff_ms
         if wait is not None:
             wait = min(wait << attempt - 1, max(wait, _MAX_BACKOFF_MS if most is None else most))
-            wait += round(wait * _JITTER * random.random())
+            wait += round(wait * _JITTER * os.urandom(1)[0] / 256)
         elif most is not None and order.get("backoff_ms", 0) > most:  # which is the queue's
             wait = most
         return {"timeout_ms": self._timeout_ms, "retry_in_ms": wait,

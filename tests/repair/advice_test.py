@@ -129,6 +129,7 @@ class Monitoring(RepairTest):
                 self.night(store)
                 self.repair(store, "--restore", older, "--yes", expect=1)
                 os.truncate(store / extents[7].file, extents[7].begin)
+                (store / ".varve-end").unlink(missing_ok=True)  # with it, a cut queue is damaged
                 self.night(store)
                 self.assertTrue(older.exists())
                 self.assertEqual(self.problems(), {kind: ["unexplained_loss"]})

@@ -84,7 +84,7 @@ class Repair(RepairTest):
             with self.subTest(kind):
                 store, extents = self.backed_up(kind)
                 (store / extents[-1].file).unlink()
-                self.varve("verify", store)
+                self.varve("verify", store, expect=0 if kind == "jss" else 2)
                 lines = self.repair(store, "--backups", "backups", "--yes", expect=2)
                 self.assertTrue(lines[-1].endswith("--yes --accept-unproven"), lines)
                 self.assertIn("3 records from the backup may be", " ".join(lines))
@@ -183,6 +183,7 @@ class Repair(RepairTest):
                 store = self.work / kind
                 last = self.make(kind, store)[-1]
                 os.truncate(store / last.file, last.end - 20)
+                (store / ".varve-end").unlink(missing_ok=True)  # with it, a cut queue is damaged
                 self.assertEqual(self.plan(store)["method"], method)
                 self.consent(self.repair(store, expect=2))
                 self.assertEqual(self.records_in(kind, store), ALL - {RECORDS - 1})
@@ -385,6 +386,7 @@ class Repair(RepairTest):
                 store = self.work / kind
                 last = self.make(kind, store)[-1]
                 os.truncate(store / last.file, last.end - 20)
+                (store / ".varve-end").unlink(missing_ok=True)  # with it, a cut queue is damaged
                 self.varve("backup", store, "--into", "backups")
                 shutil.rmtree(store)
                 # An archive's backup leaves that write out.

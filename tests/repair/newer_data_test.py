@@ -261,6 +261,7 @@ class NewerData(RepairTest):
                 self.varve("backup", self.store, *KEEP)
                 with self.file.open("r+b") as file:
                     file.truncate(end)
+                (self.store / ".varve-end").unlink(missing_ok=True)  # so that its backups verify
                 for _ in range(3):
                     self.varve("backup", self.store, *KEEP)
                 self.assertTrue(self.has(self.work / "backups", mark))

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Backups, restores and repairs of a store in use: what they share and copy, also on odd mounts."""
+import functools
 import json
 import os
 import subprocess
@@ -28,7 +29,8 @@ class Copies(Routine):
     def test_a_writer_names_an_interrupted_replacement(self):
         Path("volume/varve-repair").mkdir(parents=True)
         Path("volume/varve-repair/plan").touch()
-        for open_writer in (varve.open_log, varve.JobStore.open_or_create):
+        for open_writer in (varve.open_log, functools.partial(varve.JobStore.open_or_create,
+                                                              salvage_torn_tail=False)):
             with self.assertRaisesRegex(varve.Error, "has not finished"):
                 open_writer("volume")
 

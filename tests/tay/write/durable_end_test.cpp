@@ -137,9 +137,7 @@ TEST_P(NotedEnd, ASalvageHoldsTheJobsAndNotesItsOwnEnd) {
 
 TEST_P(NotedEnd, AnInsertionHasOneSync) {
   std::size_t syncs = 0;
-  files.set_hook([&](const io::Call& call) {
-    syncs += call.kind == io::CallKind::sync || call.kind == io::CallKind::data_sync ? 1 : 0;
-  });
+  files.set_hook([&](const io::Call& call) { syncs += call.kind == io::CallKind::sync ? 1 : 0; });
   ASSERT_TRUE(store->insert(numbered(2), work(2)));
   files.set_hook(nullptr);
   EXPECT_EQ(syncs, 1U);

@@ -23,7 +23,7 @@ constexpr std::chrono::days k_created_retention(7);
 constexpr std::chrono::seconds k_default_drain(30);
 // How often a server reports its status and checks whether it must yield. One that starts no jobs
 // checks more often, because jobs wait until it has gone.
-constexpr std::chrono::milliseconds k_status_interval(250);
+constexpr std::chrono::milliseconds k_status_interval(1000);
 constexpr std::chrono::milliseconds k_yield_interval(50);
 
 bool starts_jobs(ServerRank rank) { return rank >= ServerRank::for_worker; }

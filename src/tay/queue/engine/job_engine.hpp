@@ -155,6 +155,8 @@ class JobEngine {
   const Holds& holds() const { return holds_; }
   // Ends their holds; durable when it returns, without a commit.
   Result<void> release_holds(std::span<const Index> jobs);
+  // What the job's queue makes it wait if its current attempt fails.
+  std::uint64_t backoff_ms(const Job& job) const;
   // Replaces the wait of a retryable job.
   Result<void> retry_in(Index job, std::uint64_t wait_ms);
   // A job that has not ended, and has the key of this keyed_job_id().

@@ -76,6 +76,11 @@ std::uint64_t JobEngine::due_ms(const Job& one) const {
   return retry_due_ms(one, gate != nullptr ? &gate->policy() : nullptr, errors_);
 }
 
+std::uint64_t JobEngine::backoff_ms(const Job& one) const {
+  const QueueGate* const gate = gate_of(one);
+  return backoff_after(one.attempt, gate != nullptr ? &gate->policy() : nullptr);
+}
+
 Result<void> JobEngine::retry_in(Index index, std::uint64_t wait_ms) {
   const Job& one = job(index);
   VARVE_ENSURE(one.state == JobState::retryable);

@@ -44,6 +44,18 @@ void QueueGate::end(const Id& job, std::uint64_t now) {
   }
 }
 
+std::uint64_t backoff_after(std::uint32_t failed_attempt, const QueuePolicy* policy) {
+  if (policy == nullptr || policy->backoff_ms == 0) {
+    return retry_interval(failed_attempt, 0).low;
+  }
+  std::uint64_t wait = policy->backoff_ms;
+  for (std::uint32_t attempt = 1; attempt < failed_attempt && wait < policy->max_backoff_ms;
+       ++attempt) {
+    wait = std::min(2 * wait, policy->max_backoff_ms);
+  }
+  return wait;
+}
+
 std::uint64_t retry_due_ms(const Job& job, const QueuePolicy* policy, const ErrorLog& notes) {
   if (const auto noted = notes.find_note<RetryNote>(job.id);
       noted && noted->eligible_at == job.eligible_at) {
@@ -53,13 +65,9 @@ std::uint64_t retry_due_ms(const Job& job, const QueuePolicy* policy, const Erro
   if (policy == nullptr || policy->backoff_ms == 0 || !has_failed) {
     return job.eligible_at;
   }
-  std::uint64_t wait = policy->backoff_ms;
-  for (std::uint32_t attempt = 1; attempt < job.attempt && wait < policy->max_backoff_ms;
-       ++attempt) {
-    wait = std::min(2 * wait, policy->max_backoff_ms);
-  }
   // The stored time without the format's wait is that of the failure, plus the format's jitter.
-  return job.eligible_at - std::min(job.eligible_at, retry_interval(job.attempt, 0).low) + wait;
+  return job.eligible_at - std::min(job.eligible_at, retry_interval(job.attempt, 0).low) +
+         backoff_after(job.attempt, policy);
 }
 
 }  // namespace varve::tay

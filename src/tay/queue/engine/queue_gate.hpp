@@ -37,5 +37,7 @@ class QueueGate {
 // When a retryable job is to become available. The log allows only the format's own wait, so that
 // is in `job.eligible_at` even if the job's worker or `policy`, which may be null, chose another.
 std::uint64_t retry_due_ms(const Job& job, const QueuePolicy* policy, const ErrorLog& notes);
+// The milliseconds that a job waits after that attempt, without the jitter. `policy` may be null.
+std::uint64_t backoff_after(std::uint32_t failed_attempt, const QueuePolicy* policy);
 
 }  // namespace varve::tay

@@ -159,9 +159,15 @@ bool JobProtocol::send_run(JobPeer& peer, std::string_view id, const JobPeer::Ru
         .set("interrupted", run.owner.interrupted)
         .set("alone", run.must_run_alone())
         .set("started_at", job.attempted_at_ms.value_or(0));
-    if (const JobTerms* const terms = engine_.terms().find(job.id, job.inserted_at_ms);
-        terms != nullptr && terms->has_own_timeout) {
+    const JobTerms* const terms = engine_.terms().find(job.id, job.inserted_at_ms);
+    if (terms != nullptr && terms->has_own_timeout) {
       fields.set("own_timeout", true);
+    }
+    if (terms != nullptr && !terms->lock.empty()) {
+      fields.set("lock", true);
+    }
+    if (job.attempt < job.definition.max_attempts || job.definition.retries_forever) {
+      fields.set("backoff_ms", engine_.backoff_ms(*engine_.jobs().find(job.id)));
     }
   }
   if (peer.lease) {

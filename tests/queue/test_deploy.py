@@ -44,7 +44,8 @@ class Deploy(Served):
             made = client.ask("schedule", task=task, every={"days": 1})["schedule_id"]
             return client.ask("schedule_status", schedule_id=made)["schedule"]
 
-        client = self.restart("--legacy-defaults")
+        client = Peer(self, hello=False)  # one of Varve's own, which get its defaults
+        client.ask("hello", mode="client", runtime_id="test", max_concurrency=0, store="any")
         self.assertEqual(attempts(submission_id="first"), 10)
         old = daily("old")
         self.assertEqual((old["last_at"], old["options"]["retries"]), (None, 9))
@@ -110,12 +111,11 @@ class Deploy(Served):
 
     def test_a_job_that_timed_out_waits_for_the_end_of_its_run(self) -> None:
         client, first = Peer(self), Peer(self, 2, ["w"])
-        job = client.ask("enqueue", task="w", options={"timeout_ms": 1})["job_id"]
+        job = client.ask("enqueue", task="w", options={"timeout_ms": 1, "retries": 1})["job_id"]
         run = first.receive()
         self.await_log("exceeded its timeout")
         second = Peer(self, 1, ["w"])
-        client.ask("retry", job_id=job)
-        self.assertEqual(client.ask("status", job_id=job)["status"], "available")
+        until(lambda: client.ask("status", job_id=job)["status"] == "available")
         first.ask("unregister_tasks", tasks=["w"])
         self.assertTrue(first.report("succeeded", run)["stale"])
         self.assertEqual(second.receive()["job_id"], job)
@@ -131,7 +131,7 @@ class Deploy(Served):
         self.assertNotEqual(worker.receive()["job_id"], run["job_id"])
 
     def test_a_job_that_kills_workers_costs_its_neighbours_nothing(self) -> None:
-        client = self.restart("--isolate-crashes")
+        client = Peer(self)
         jobs = [client.ask("enqueue", task="w")["job_id"] for _ in range(3)]
         worker = Peer(self, 3, ["w"])
         self.assertEqual([worker.receive()["job_id"] for _ in jobs], jobs)
@@ -150,17 +150,16 @@ class Deploy(Served):
         self.assertEqual([client.ask("status", job_id=job)["status"] for job in jobs],
                          ["discarded", "completed", "completed"])
 
-    def test_queues_take_turns_only_on_request(self) -> None:
-        for options, expected in ((), "aaabbc"), (("--fair-queues",), "abcaba"):
-            client = self.restart(*options)
-            for queue, task in zip("aaabbc", "wwwwxx", strict=True):
-                client.ask("enqueue", task=task, options={"queue": queue})
-            worker, order = Peer(self, 1, ["w", "x"]), ""
-            for _ in expected:
-                run = worker.receive()
-                order += run["queue"]
-                worker.report("succeeded", run)
-            self.assertEqual(order, expected)
+    def test_queues_take_turns(self) -> None:
+        client = Peer(self)
+        for queue, task in zip("aaabbc", "wwwwxx", strict=True):
+            client.ask("enqueue", task=task, options={"queue": queue})
+        worker, order = Peer(self, 1, ["w", "x"]), ""
+        for _ in range(6):
+            run = worker.receive()
+            order += run["queue"]
+            worker.report("succeeded", run)
+        self.assertEqual(order, "abcaba")
 
     def test_only_a_schedule_that_was_replaced_is_cancelled(self) -> None:
         def declare(peer: Peer, hour: int, **more: Any) -> Any:

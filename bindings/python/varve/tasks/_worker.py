@@ -40,7 +40,7 @@ _RETRY_SECONDS = 2  # between the starts of a process whose lifespan fails
 # For the threads that jobs have left in a worker that replaces itself; no job runs meanwhile.
 _REPLACEMENT_SECONDS = 2
 _RESULT_PATIENCE_SECONDS = 3  # in which a stand-in has usually taken a stopping worker's results
-# Parts of a lease, of whose last tenth they leave the rest to the kernel (_timed_lease.py).
+# Parts of a lease. Together they take half of its last tenth (_timed_lease.py).
 _CANCELLATION_PART, _LAST_WORDS_PART = 0.04, 0.01
 _FAILING = "a process cannot start, because its lifespan fails; the log has the error"
 _LOST = "a process is being replaced, because its lifespan has ended; the log has the error"
@@ -233,12 +233,11 @@ class Worker:
     def _tend_server(self) -> None:
         if self._server is not None:
             self._server.keep_running()
-        elif self._stand_in is None:
-            pass
-        elif self._control.is_connected() and not self._owes_results():
-            self._stand_in.note_answer()
-        else:
-            self._stand_in.keep_running()
+        elif self._stand_in is not None:
+            if self._control.is_connected() and not self._owes_results():
+                self._stand_in.note_answer()
+            else:
+                self._stand_in.keep_running()
 
     def _owes_results(self) -> bool:
         return self._control.owes_timeouts() or any(slot.awaits_server[0] for slot in self._running)
@@ -436,9 +435,9 @@ class Worker:
                 self._server.stop(0 if hangs else self._drain_ms / 1000)
             if self._stand_in is not None:
                 self._stand_in.stop()
-            if code or not self._is_being_replaced():
+            if not (is_replaced := not code and self._is_being_replaced()):
                 limit_threads(THREAD_SECONDS, lambda: self._exit(code))
-        if self._is_being_replaced():
+        if is_replaced:
             self._replace_self()
         if self._life.has_hung_work():
             self._life.exit()

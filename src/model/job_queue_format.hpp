@@ -197,7 +197,7 @@ struct JobService {
   // Whether the server is to stop. It returns as soon as that is so, and after `wait` at the
   // latest.
   std::function<bool(std::chrono::milliseconds wait)> stop;
-  std::function<void(const JobServerStatus&)> tick;  // several times a second, once it listens
+  std::function<void(const JobServerStatus&)> tick;  // about once a second or more, once it listens
   // How long running jobs are awaited after `stop`. Unset: 30 seconds, but not at all for the jobs
   // whose results a stand-in would take.
   std::optional<std::chrono::milliseconds> drain;

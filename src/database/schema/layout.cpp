@@ -314,8 +314,9 @@ Result<bool> DatabaseLayout::prepare(Database& database) const {
   if (!keyless.empty()) {
     VARVE_TRY(database.run("alter table " + own("varve_rejected") + " replica identity full"));
   }
-  VARVE_ASSIGN(const auto kept,
-               database.run("select distinct table_name from " + own("varve_columns")));
+  // The row without a table names the archive; see other_prefixes.hpp.
+  VARVE_ASSIGN(const auto kept, database.run("select distinct table_name from " +
+                                             own("varve_columns") + " where table_name <> ''"));
   for (const std::string& name : kept) {
     VARVE_ASSIGN(const bool exists, is_marked(database, name));
     if (exists && std::ranges::count(tables, name, &Table::name) == 0) {

@@ -6,7 +6,7 @@ shows limit: incomplete account
 1 seal
 2 follow
 3 harm
-4 reconcile
+4 follow
 5 follow
 6 recover
 7 repair
@@ -23,7 +23,7 @@ shows limit: incomplete account
 18 record
 19 repair
 20 harm
-21 export
+21 follow
 22 compact
 23 record
 24 record
@@ -33,28 +33,28 @@ shows limit: incomplete account
 28 backup: good backup
 29 seal
 30 repair
-31 export
+31 follow
 32 outage
-33 reconcile
-34 reconcile
-35 export
+33 follow
+34 follow
+35 follow
 36 record
-37 export
+37 follow
 38 refetch
-39 export
+39 follow
 40 record
 41 repair
 42 compact
 43 record
 44 outage
 45 recover
-46 reconcile
+46 follow
 47 recover
 48 record
 49 refetch
 50 harm: zeroed sector in varve-compaction.json
 51 harm: shortened file in seg_0000000004.jss
-52 export
+52 follow
 53 harm: shortened file in varve-gaps.jsonl
 54 harm: overwritten sector in seg_0000000000.jss
 55 recover: consent to unproven data; repair by fill; harmful repair
@@ -62,23 +62,23 @@ shows limit: incomplete account
 57 repair
 58 refetch
 59 seal
-60 new column
+60 follow
 61 repair
 62 record
 63 record
 64 follow
-65 reconcile
+65 follow
 66 follow
 67 crash: power failure
-68 export
-69 reconcile
+68 follow
+69 follow
 70 seal
-71 export
-72 export
+71 follow
+72 follow
 73 record
 74 seal
 75 get
-76 export
+76 follow
 77 get
 78 harm: shortened file in seg_0000000005.jss
 79 backup: failed backup
@@ -88,33 +88,33 @@ shows limit: incomplete account
 83 compact
 84 dataset
 85 record
-86 export
+86 follow
 87 seal
 88 record
 89 seal
 90 record
-91 reconcile
+91 follow
 92 record
 93 dataset
 94 seal
 95 backup: failed backup
 96 record
-97 export
+97 follow
 98 follow
 99 compact
 100 backup: failed backup
-101 export
+101 follow
 102 dataset
-103 export
-104 export
+103 follow
+104 follow
 105 record
 106 harm: missing file in varve-record.json
-107 new column
+107 follow
 108 record
 109 seal
 110 seal
 111 record
-112 export
+112 follow
 113 harm: overwritten sector in varve-compaction.json
 114 harm: emptied file in seg_000000000c.jss
 115 dataset
@@ -123,5 +123,5 @@ shows limit: incomplete account
 118 refetch
 119 outage
 120 record
-121 new table
+121 follow
 finish

@@ -140,10 +140,10 @@ Result<ListenerStatistics> report_status(const JobStore& jobs, const model::JobS
 }
 
 // Runs until a stop was requested and the running jobs have ended, or their time is up.
-// `has_stand_in`: the store has the note that lets one start.
+// `has_left_note`: this server has written the note that lets a stand-in start.
 Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
                             const ServerSignals& signals, const StorePresence& presence,
-                            bool has_stand_in) {
+                            bool has_left_note) {
   do {
     VARVE_TRY(report_status(jobs, service, presence, false));
   } while (pause_between_reports(service, signals));
@@ -155,8 +155,8 @@ Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
   const auto stop_at = std::chrono::steady_clock::now() + service.drain.value_or(k_default_drain);
   for (bool is_announced = false;; std::this_thread::sleep_for(k_job_poll_interval)) {
     VARVE_ASSIGN(const ListenerStatistics now, report_status(jobs, service, presence, true));
-    const std::uint64_t awaited =
-        now.open_runs - (has_stand_in && !service.drain ? now.runs_with_stand_in : 0);
+    const bool relies_on_stand_in = !service.drain && has_left_note && signals.has_server_note();
+    const std::uint64_t awaited = now.open_runs - (relies_on_stand_in ? now.runs_with_stand_in : 0);
     if (awaited == 0) {
       if (now.open_runs != 0) {
         service.log("the workers keep " + model::count_of(now.open_runs, "running job") +
@@ -242,16 +242,16 @@ Result<void> run_server(io::FileSystem& files, const std::string& path,
   socket.logs_unserved_jobs = service.rank == ServerRank::permanent;  // else its worker does
   socket.cancel_replaced_schedules = service.cancel_replaced_schedules;
   VARVE_ASSIGN(const std::string socket_path, jobs.listen(socket));
-  bool has_stand_in = false;
+  bool has_left_note = false;
   if (service.rank == ServerRank::permanent) {
     const auto noted = leave_server_note(files, path, service, request.options, socket_path);
-    has_stand_in = noted.has_value();
+    has_left_note = noted.has_value();
     if (!noted) {
       service.log("no stand-in can start while this server is away: " + noted.error().text());
     }
   }
   service.listening(socket_path);
-  return supervise_jobs(jobs, service, signals, presence, has_stand_in);
+  return supervise_jobs(jobs, service, signals, presence, has_left_note);
 }
 
 }  // namespace

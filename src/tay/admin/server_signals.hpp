@@ -30,6 +30,7 @@ class ServerSignals {
   void announce_exit() const { locks_.hold(k_draining_signal); }
   // Whether any other such object has the same rank.
   bool has_rival() const { return is_held(own_signal()); }
+  bool has_server_note() const { return root_ && (*root_)->identity_of(k_server_note_name); }
   // Whether a temporary server is to leave: for one of a later rank, because its store is gone, or
   // as a stand-in for the reasons in stand_in.hpp.
   bool must_yield() const {
@@ -45,7 +46,7 @@ class ServerSignals {
       return locks_.held_elsewhere(own_signal() + 1, k_permanent_server_signal + 1);
     }
     return locks_.held_elsewhere(k_producer_server_signal, k_permanent_server_signal + 1) ||
-           is_held(k_store_wanted_signal) || !(*root_)->identity_of(k_server_note_name);
+           is_held(k_store_wanted_signal) || !has_server_note();
   }
 
  private:

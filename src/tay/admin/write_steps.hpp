@@ -21,10 +21,10 @@ std::string retention_text(std::chrono::minutes retention);
 // What recovery leaves in memory.
 enum class Replayed : std::uint8_t { nothing, jobs };
 
-// Takes the lock and recovers. Changes nothing.
+// Takes the lock, also from a stand-in, and recovers. Changes nothing.
 Result<Candidate> recovered(io::FileSystem& files, const std::string& path,
                             const LogWriterOptions& options, Replayed replayed);
-// The same for a store that was just initialized.
+// The same for a caller that has the lock.
 Result<Candidate> recovered(Ownership owner, const LogWriterOptions& options);
 Result<LogWriter> activated(Candidate& candidate, const LogWriterOptions& options);
 // Activates the store. Executing jobs are not settled.

@@ -123,7 +123,9 @@ class Restore(StoreTest):
             self.varve("backup", store, "-o", backup)
             self.varve("restore", backup, "-o", new, user=SERVICE, expect=77)
             self.varve("restore", backup, "-o", new)
-            self.assertEqual(access(new), access(store))
+            self.assertEqual({name: rights for name, rights in access(new).items()
+                              if ".varve-held" not in name}, access(store))
+            self.assertEqual({owner for owner, _, _ in access(new).values()}, {SERVICE})
 
     @unittest.skipUnless(PRIVILEGED, "needs root")
     def test_a_repair_names_a_journal_that_it_may_not_read(self) -> None:
@@ -175,9 +177,9 @@ class Restore(StoreTest):
         for tenant in (one, other):
             self.add("arena", tenant, 1)
         restore = ("repair", "--restore", "b/data/tenants/61", "--yes")
-        self.assertNotIn("another path", self.varve(*restore, one, expect=1).stdout)
+        self.assertNotIn("another store", self.varve(*restore, one, expect=1).stdout)
         self.assertEqual([self.records_in("arena", t) for t in (one, other)], [{0}, {0, 1}])
-        self.assertIn("another path", self.varve(*restore, other, expect=1).stdout)
+        self.assertIn("another store", self.varve(*restore, other, expect=1).stdout)
         for name in ("61.bak", "61-old"):
             copy(one, one.parent / name)
         self.varve("compact", "data")
@@ -240,6 +242,8 @@ class Repair(StoreTest):
         for kind in ("arena", "jss", "tay2") if FULL else ("tay2",):
             last = self.make(kind, self.work / kind, 2)[-1]
             os.truncate(self.work / kind / last.file, last.end - 20)
+            if kind == "tay2":
+                (self.work / kind / ".varve-end").unlink()  # as if the record was never synced
             refusals = 0
             for call in ("renameat", "renameat2"):
                 for step in itertools.count(1):
@@ -267,6 +271,7 @@ class Repair(StoreTest):
                 self.add("tay2", store, 7, SERVICE)
                 tail = max(store.glob("epochs/e-*/segments/*"))
                 os.truncate(tail, tail.stat().st_size - 9)
+                (store / ".varve-end").unlink()  # as if the record was never synced
                 self.varve("salvage", "--replace", "link", user=SERVICE, expect=1)
                 self.varve("compact", store, user=SERVICE)
             self.assertEqual(len(list(store.glob("epochs/varve.before-*/CURRENT"))), 2)

@@ -179,9 +179,15 @@ class Restorer {
         return "the backup is of another store: its id is " + saved + ", not " + old;
       }
     }
-    // After an earlier restore, the newest backup may be one whose records were given up.
     const OpenOptions options{request_.write.threads, request_.write.max_memory_bytes, {}};
     const auto backup = backup_at(*source_.format, files_, request_.target, source_.store);
+    // A data directory's backup is of the path of each of its tenants, but only one is restored.
+    if (const std::string& from = source_.catalogue.origin;
+        backup && backup->is_of_this_path && !from.empty() &&
+        from != model::absolute_origin(files_, request_.target)) {
+      return "the backup may be of another store: it was made from " + from;
+    }
+    // After an earlier restore, the newest backup may be one whose records were given up.
     if (backup && kinship_of(*source_.format, files_, request_.target, *backup, options) ==
                       model::Kinship::parted) {
       return "the backup is of another history: the store has other records in their place, as "

@@ -30,7 +30,8 @@ constexpr const char* k_replaceable_files[] = {
     "varve-index/*",  // derived from the records
     "*.lock",
     ".varve-reserve",
-    ".varve-socket",         // without content
+    ".varve-socket",  // without content
+    ".varve-end",
     ".varve-errors",         // never synced
     "*varve-events.jsonl*",  // without it, more backups are kept
     ".varve-*.copy",         // of a file that is judged itself

@@ -8,6 +8,7 @@
 #include "engine/get.hpp"
 #include "jss/codec/encode.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "store/backup/restore.hpp"
 #include "tests/life/archive/life.hpp"
 #include "tests/life/life_repair.hpp"
 
@@ -42,10 +43,12 @@ void ArchiveLife::end_damage() {
 }
 
 void ArchiveLife::restore() {
-  const Printed done =
-      varve({"restore", "/backups", "--latest", "-o", k_life_archive, "--replace"});
-  tell(std::format("-> {}", done.exit_code));
-  if (done.exit_code <= 1) {
+  // Only the restore of `repair --restore`, so that a damaged backup stays so for the next steps.
+  const auto done = store::restore_latest(
+      formats(), disk,
+      {"/backups", k_life_archive, true, {.environment = &environment, .options = {}}});
+  tell(done ? "-> restored" : "-> " + done.error().reason);
+  if (done) {
     note_outcome("restored");
     reread();
     after_restore();

@@ -7,6 +7,7 @@
 
 #include "base/bytes.hpp"
 #include "store/backup/backup_series.hpp"
+#include "store/backup/restore.hpp"
 #include "tests/life/document/users.hpp"
 #include "tests/life/life_plan.hpp"
 #include "tests/life/life_repair.hpp"
@@ -396,14 +397,17 @@ class DocumentLife final : public DocumentUsers {
   bool restore() {
     const auto listed = list_backups();
     const auto newest = std::ranges::find(listed, true, &store::SeriesEntry::verified);
-    const Printed done = varve({"restore", k_nightly, "--latest", "-o", k_shop, "--replace"});
-    VARVE_RULE(repair_works, (done.exit_code == 0) == (newest != listed.end()), done.text());
-    if (done.exit_code != 0) {
+    // Only the restore of `repair --restore`, so that a damaged backup stays so for the next steps.
+    const auto done = store::restore_latest(
+        formats(), disk, {k_nightly, k_shop, true, {.environment = &environment, .options = {}}});
+    VARVE_RULE(repair_works, done.has_value() == (newest != listed.end()),
+               done ? "an unverified backup was restored" : done.error().text());
+    if (!done) {
       return false;
     }
     const Shop value = must(value_at(k_shop));
     VARVE_RULE(repair_works, value.payloads() == backups_.at(newest->name),
-               "restore --latest took another backup");
+               "the restore took another backup");
     note_outcome("restored");
     note_restore(newest->name);
     become(value, true);

@@ -4,6 +4,7 @@
 
 #include <format>
 
+#include "store/backup/restore.hpp"
 #include "tests/life/log/writer.hpp"
 
 namespace varve::test {
@@ -58,14 +59,15 @@ class LogKeeper {
     life_.free_disk();
     const auto& [path, model] = life_.one_of(copies);
     life_.tell(path);
-    Printed::Command command = {"restore", path, "-o", k_log, "--replace"};
     if (model.healthy() && life_.one_in(2)) {
       must(life_.disk.erase(k_log));
-      command.pop_back();
     }
-    const Printed printed = life_.varve(command);
-    if (printed.exit_code != 0) {
-      VARVE_RULE(repair_works, !model.healthy(), printed.text());
+    // Only the restore of `repair --restore`, so that a damaged backup stays so for the next steps.
+    const auto done =
+        store::restore(formats(), life_.disk,
+                       {path, k_log, true, {.environment = &life_.environment, .options = {}}});
+    if (!done) {
+      VARVE_RULE(repair_works, !model.healthy(), done.error().text());
       return;
     }
     become(model);

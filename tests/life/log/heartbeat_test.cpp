@@ -155,8 +155,8 @@ class HeartbeatLife final : public ProductLife {
     }
     const auto& [backup, records] = one_of(saved_);
     tell(backup);
-    const Printed done = varve({"restore", backup, "-o", k_log, "--replace"});
-    VARVE_RULE(repair_works, done.exit_code == 0, done.text());
+    const Printed done = varve({"repair", k_log, "--restore", backup, "--yes", "--list"});
+    VARVE_RULE(repair_works, done.exit_code == 1, done.text());
     if (done.says("is newer than the backup")) {
       note("newer consumer kept");
     }

@@ -4,6 +4,7 @@
 
 #include "tay/codec/record.hpp"
 #include "tay/read/examine.hpp"
+#include "tay/read/v2_root.hpp"
 #include "tests/life/life_backups.hpp"
 #include "tests/life/queue/work.hpp"
 
@@ -11,7 +12,7 @@ namespace varve::test {
 
 class FaultyQueue : public WorkingQueue {
  protected:
-  FaultyQueue(std::uint64_t seed, bool has_terms) : WorkingQueue(seed, has_terms) {}
+  using WorkingQueue::WorkingQueue;
 
   static constexpr const char* k_backups = LifeBackups::k_directory;
 
@@ -26,7 +27,7 @@ class FaultyQueue : public WorkingQueue {
 
   // Starts the server without a round, and settles what the model left open.
   bool open_store() {
-    auto started = QueueServer::start(disk, k_store, environment);
+    auto started = QueueServer::start(disk, k_store, environment, notes_end_);
     if (!started) {
       tell("no start: " + started.error().reason);
       VARVE_RULE(model, may_fail() || may_have_garbage_, started.error().text());
@@ -162,10 +163,43 @@ class FaultyQueue : public WorkingQueue {
            varve({"verify", k_store}).exit_code == 3;
   }
 
+  // A crash during a compaction can leave the old epoch, which is no longer part of the store.
+  bool is_in_superseded_epoch(const std::string& path) {
+    const auto bytes = disk.get(std::string(k_store) + "/CURRENT");
+    tay::Current current;
+    return bytes && !tay::decode_current(*bytes, current) &&
+           !path.contains(tay::epoch_path(current.epoch_id));
+  }
+
+  // Whether the note of the undamaged store names its last record.
+  bool has_current_note() {
+    if (!notes_end_) {
+      return false;
+    }
+    const auto snapshot = must(tay::take_snapshot(disk, k_store, tay::k_entry_limit));
+    const auto& noted = snapshot.durable_end;
+    return noted && (!snapshot.v2 || snapshot.v2->current.epoch_id == noted->epoch_id) &&
+           must(tay::examine(snapshot, {.replay = false})).totals.next_sequence ==
+               noted->sequence + 1;
+  }
+
+  static bool cuts_a_record(const Damage& done, base::ByteSpan before) {
+    std::size_t end = tay::k_header_bytes;
+    for (tay::DecodedRecord record;
+         (record = tay::decode_record(before.subspan(end))).status == tay::RecordStatus::record;) {
+      end += record.header.frame_bytes();
+    }
+    return end > std::max<std::uint64_t>(done.begin, tay::k_header_bytes);
+  }
+
   void harm() {
-    if (damages_.size() == 2 || (!damages_.empty() && !one_in(4))) {
+    if (damages_.size() == 2 || (!damages_.empty() && !one_in(4)) || has_noted_cut_) {
       return;
     }
+    if (!notes_end_ && disk.erase(std::string(k_store) + "/.varve-end")) {
+      std::ignore = disk.open_directory(k_store).value()->sync();  // a start or a repair wrote it
+    }
+    const bool is_end_noted = damages_.empty() && !may_have_garbage_ && has_current_note();
     std::vector<std::string> files = files_below(k_store);
     std::vector<std::string> segments = files;
     std::erase_if(segments, [](const std::string& path) { return !path.ends_with(".tay"); });
@@ -205,7 +239,13 @@ class FaultyQueue : public WorkingQueue {
           next == segments.end() || io::split_path(*next).parent != io::split_path(path).parent;
       const bool is_shortened =
           done->kind == DamageKind::shortened_file && done->begin >= tay::k_header_bytes;
-      if (is_last && (is_missing || is_shortened) && !std::exchange(is_end_cut_, true)) {
+      if (is_last && (is_missing || is_shortened) && is_end_noted &&
+          !is_in_superseded_epoch(path) && cuts_a_record(*done, *before)) {
+        const Printed verdict = varve({"verify", k_store});
+        VARVE_RULE(loss_is_told, verdict.exit_code == 2, "the end is cut\n" + verdict.text());
+        has_noted_cut_ = true;
+        note("cut that the note shows");
+      } else if (is_last && (is_missing || is_shortened) && !std::exchange(is_end_cut_, true)) {
         jobs_at_cut_ = jobs_;
       }
     }
@@ -286,9 +326,6 @@ class FaultyQueue : public WorkingQueue {
     }
     note_outcome(std::ranges::includes(backups(), before) ? "good backup" : "pruning");
     check_last_copies(before);
-    if (!during("damage") && !has_unsure_policies_) {
-      saved_policies_[backups().back()] = policies_;
-    }
     if (during("damage")) {
       const Printed verdict = varve({"verify", k_store});
       VARVE_RULE(copy_is_honest, verdict.exit_code <= 1, done.text() + '\n' + verdict.text());
@@ -315,13 +352,12 @@ class FaultyQueue : public WorkingQueue {
   }
 
   LifeBackups nightly_{*this, "tay", k_store, 2};
-  std::map<std::string, tay::QueuePolicies>
-      saved_policies_;                                  // of each backup, where they are known
   std::map<std::string, std::set<std::string>> saved_;  // the jobs of each backup
   base::Bytes proof_;                                   // see bytes_that_prove()
   std::vector<Damage> damages_;                         // since the last repair
   bool may_have_garbage_ = false;  // a power failure can leave more than a torn tail
   bool is_end_cut_ = false;        // the last segment is shortened or missing, as after a crash
+  bool has_noted_cut_ = false;     // the same, but the note shows it, so nothing is excused
   std::map<std::string, ModelJob> jobs_at_cut_;
   bool has_lost_policies_ = false;  // their file is missing, and no repair has said so
   bool has_lost_holds_ = false;     // likewise

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The life of a queue whose workers hold local leases, and so outlast its servers. They act as
-// those of varve.tasks do, and may be paused for any time. Only a worker's death may repeat a
+// those of varve.tasks do, and may be paused for any time. While the server is away, a stand-in
+// stores their jobs and results. Only a worker's death may repeat a
 // function or lose a result.
 #include <gtest/gtest.h>
 
@@ -22,7 +23,6 @@ class LeasedQueueLife final : public ProductLife {
     must(disk.add_directory(k_copies));
     tay::JobStoreOptions options;
     options.environment = &environment;
-    options.format_version = 2;
     must(tay::JobStore::create(disk, k_queue, options));
     for (std::size_t i = 0; i < k_workers; ++i) {
       workers_[++last_lease_];
@@ -44,6 +44,10 @@ class LeasedQueueLife final : public ProductLife {
             {"minutes pass", 4, [this] { pass(below(4 * k_minute_ms)), round(); }},
             {"worker dies", 3, [this] { kill_worker(one_of(workers_).first), round(); }},
             {"stop", 6, [this] { stop_server(); }},
+            {"the server leaves", 4, [this] { leave_to_stand_in(); }},
+            {"the server returns", 6, [this] { end_stand_in(), start_server(), round(); }},
+            {"the server is paused", 3, served([this] { pause_server(); })},
+            {"everything stops", 2, served([this] { stop_everything(); })},
             {"crash", 8, served([this] { crash_server(); })},
             {"reboot", 1, served([this] { reboot(); })},
             {"compact", 3, [this] { compact(); }},
@@ -51,6 +55,7 @@ class LeasedQueueLife final : public ProductLife {
   }
 
   void check() override {
+    set_situation("a stand-in", has_stand_in());
     set_situation("a run", std::ranges::any_of(
                                workers_, [](const auto& one) { return !one.second.runs.empty(); }));
     set_situation("a paused run", std::ranges::any_of(workers_, [](const auto& one) {
@@ -59,6 +64,7 @@ class LeasedQueueLife final : public ProductLife {
   }
 
   void finish() override {
+    end_stand_in();
     start_server();
     for (auto& [lease, worker] : workers_) {
       worker.is_paused = false;
@@ -112,14 +118,21 @@ class LeasedQueueLife final : public ProductLife {
     bool is_paused = false;
     std::optional<tay::JobPeer> peer;  // its connection to the present server
   };
+  static tay::ListenOptions listen_options(bool is_stand_in) {
+    tay::ListenOptions options;
+    options.is_stand_in = is_stand_in;
+    return options;
+  }
   struct Server {
-    explicit Server(tay::JobEngine opened) : engine(std::move(opened)) {
+    Server(tay::JobEngine opened, bool stands_in)
+        : engine(std::move(opened)), is_stand_in(stands_in) {
       engine.index_by_worker();
       client.greeted = client.is_varve = true;
     }
     tay::JobEngine engine;
+    const bool is_stand_in;
     tay::Scheduler scheduler{engine};
-    tay::JobProtocol protocol{engine, scheduler, "s", false, {}};
+    tay::JobProtocol protocol{engine, scheduler, "s", false, listen_options(is_stand_in)};
     tay::JobPeer client;
   };
 
@@ -131,21 +144,25 @@ class LeasedQueueLife final : public ProductLife {
     must(server_->protocol.handle(peer, std::string_view(request).substr(sizeof(std::uint32_t))));
   }
 
-  void start_server() {
+  void start_server(bool as_stand_in = false) {
     if (server_) {
       return;
     }
     tay::JobStoreOptions options;
     options.environment = &environment;
-    options.salvage_torn_tail = true;
+    options.salvage_torn_tail = !as_stand_in;
     options.threads = 1;
     const auto is_held = [this](std::uint64_t from, std::uint64_t to) {
       return std::any_of(workers_.lower_bound(from), workers_.lower_bound(to),
                          [](const auto& one) { return one.second.holds_lease; });
     };
-    tay::JobEngine engine = must(tay::open_engine(disk, k_queue, options, is_held)).engine;
+    auto opened = tay::open_engine(disk, k_queue, options, is_held);
+    if (as_stand_in && !opened && opened.error().code == ErrorCode::torn) {
+      return;  // everybody waits for the real server
+    }
+    tay::JobEngine engine = must(std::move(opened)).engine;
     must(engine.settle(false));
-    server_ = std::make_unique<Server>(std::move(engine));
+    server_ = std::make_unique<Server>(std::move(engine), as_stand_in);
     note("restart");
     check_that_the_dead_have_no_runs();
   }
@@ -155,6 +172,61 @@ class LeasedQueueLife final : public ProductLife {
     for (auto& [lease, worker] : workers_) {
       worker.peer.reset();
     }
+  }
+
+  bool has_stand_in() const { return server_ && server_->is_stand_in; }
+  void leave_to_stand_in() {
+    stop_server();
+    start_server(true);
+    round();
+  }
+  // For a server or a command that needs the store.
+  void end_stand_in() {
+    if (has_stand_in()) {
+      stop_server();
+    }
+  }
+
+  // Functions end meanwhile. The server wakes up before it has read from any worker, and then
+  // receives a job again whose producer gave up waiting.
+  void pause_server() {
+    const Json request = new_job_request();
+    send(server_->client, "enqueue", request);
+    for (std::uint64_t ends = below(3); ends != 0; --ends) {
+      if (LeasedRun* const run = running_function(false)) {
+        run->has_ended = true;
+      }
+    }
+    pass(below(10 * k_minute_ms));
+    round(true, false);
+    send(server_->client, "enqueue", request);
+    jobs_.at(text_at(request, "options.id")).is_acknowledged = round();
+    note("paused server");
+  }
+
+  // Every process gets SIGTERM. The server exits at once. Each worker finishes its functions, which
+  // enqueue their next steps, and exits when a stand-in has its results. Then the power goes.
+  void stop_everything() {
+    leave_to_stand_in();
+    std::set<std::string> finished;
+    const auto is_busy = [](const auto& one) { return !one.second.runs.empty(); };
+    while (std::ranges::any_of(workers_, is_busy)) {
+      for (auto& [lease, worker] : workers_) {
+        worker.is_paused = false;
+        for (LeasedRun& run : worker.runs) {
+          run.has_ended = true;
+          finished.insert(run.job);
+        }
+      }
+      enqueue();
+    }
+    reboot();
+    start_server();
+    for (const std::string& id : finished) {
+      VARVE_RULE(model, tay::is_terminal(server_->engine.jobs().find(jobs_.at(id).id)->state),
+                 id + " has lost its result in a shutdown");
+    }
+    note("shutdown");
   }
 
   void connect(std::uint64_t lease, Worker& worker) {
@@ -184,25 +256,29 @@ class LeasedQueueLife final : public ProductLife {
     for (LeasedRun& run : worker.runs) {
       if (run.has_ended && !std::exchange(run.is_reported, true)) {
         send(*worker.peer, "succeeded", run.names);
+        note(has_stand_in() ? "result for a stand-in" : "result");
       }
     }
   }
 
   // Returns whether it was committed. With `delivers` false, the server dies before it sends.
-  bool round(bool delivers = true) {
+  bool round(bool delivers = true, bool reads_workers = true) {
     if (!server_) {
       return false;
     }
     std::vector<tay::JobPeer*> peers;
     for (auto& [lease, worker] : workers_) {
-      if (!worker.is_paused && !one_in(4)) {
+      if (reads_workers && !worker.is_paused && !one_in(4)) {
         speak(lease, worker);
       }
       if (worker.peer) {
         peers.push_back(&*worker.peer);
       }
     }
+    const std::uint64_t executing = server_->engine.executing();
     server_->protocol.dispatch(peers);
+    VARVE_RULE(model, !has_stand_in() || server_->engine.executing() <= executing,
+               "a stand-in has started a job");
     server_->protocol.take_notes();
     server_->client.output.clear();
     note_owners();
@@ -281,7 +357,7 @@ class LeasedQueueLife final : public ProductLife {
     worker.runs.push_back({id, std::move(names)});
   }
 
-  void enqueue(bool delivers = true) {
+  Json new_job_request() {
     LeasedJob job;
     std::ranges::generate(job.id, [this] { return static_cast<std::byte>(random() | 1U); });
     const std::string id = base::to_hex(job.id);
@@ -291,8 +367,14 @@ class LeasedQueueLife final : public ProductLife {
       options.set("lock", job.lock);
     }
     jobs_[id] = job;
-    send(server_->client, "enqueue", Json::object().set("task", "work").set("options", options));
-    jobs_[id].is_acknowledged = round(delivers);
+    return Json::object().set("task", "work").set("options", options);
+  }
+
+  void enqueue(bool delivers = true) {
+    const Json request = new_job_request();
+    note(has_stand_in() ? "job for a stand-in" : "job");
+    send(server_->client, "enqueue", request);
+    jobs_.at(text_at(request, "options.id")).is_acknowledged = round(delivers);
   }
 
   // Null if no function runs. One in a paused worker cannot end.
@@ -362,6 +444,7 @@ class LeasedQueueLife final : public ProductLife {
   }
 
   void compact() {
+    end_stand_in();
     if (server_) {
       must(tay::compact_jobs(server_->engine, {}));
       round();
@@ -403,10 +486,11 @@ LifePlan leased_queue_plan() {
           .make = [](std::uint64_t seed) { return std::make_unique<LeasedQueueLife>(seed); },
           .seeds = 32,
           .steps = 200,
-          .situations = {"a run", "a paused run"},
+          .situations = {"a run", "a paused run", "a stand-in"},
           .events = {"restart", "kill", "power failure", "run with a lock", "cancellation",
                      "compaction between servers", "repair between servers"},
-          .also = {"run claimed", "result for a later server"}};
+          .also = {"run claimed", "result for a later server", "job for a stand-in",
+                   "result for a stand-in", "paused server", "shutdown"}};
 }
 const LifeRegistration k_leased_queue_life(leased_queue_plan());
 

@@ -7,7 +7,6 @@
 
 #include "base/format.hpp"
 #include "tay/queue/files/policy_file.hpp"
-#include "tay/read/v2_root.hpp"
 #include "tests/life/life_plan.hpp"
 #include "tests/life/life_repair.hpp"
 #include "tests/life/queue/faults.hpp"
@@ -53,14 +52,14 @@ struct Announcement {
   std::map<std::string, std::string> code_of;  // by job
   std::string backup = {};                     // that was restored
   bool keeps_untouched = false;                // every job whose records are all intact
-  bool is_of_repair = false;                   // `repair`, which holds what could run again
   bool claims_no_harm = false;
   bool harms_jobs = false;
 };
 
 class QueueLife final : public FaultyQueue {
  public:
-  QueueLife(std::uint64_t seed, bool has_terms) : FaultyQueue(seed, has_terms) {}
+  QueueLife(std::uint64_t seed, bool has_terms, bool notes_end)
+      : FaultyQueue(seed, has_terms, notes_end) {}
 
   std::vector<Step> steps() override {
     const auto served = [this](std::function<void()> step) {
@@ -165,6 +164,7 @@ class QueueLife final : public FaultyQueue {
       job.is_touched = false;
     }
     damages_.clear();
+    has_noted_cut_ = false;
     nightly_.end_damage();
     check_jobs();
     has_unseen_starts_ = false;
@@ -183,14 +183,6 @@ class QueueLife final : public FaultyQueue {
     std::optional<Announcement> told;
     for (Printed verdict = varve({"verify", k_store});
          verdict.exit_code != 0 || (was_clean && !told); verdict = varve({"verify", k_store})) {
-      if (told && told->count.contains("backup_torn") && verdict.exit_code == 1) {
-        // The server must repair a torn tail, but not what looks like an unfinished creation.
-        if (verdict.says("missing_store_marker")) {
-          const Printed repaired = varve({"repair", k_store});
-          VARVE_RULE(repair_works, repaired.exit_code == 0, repaired.text());
-        }
-        break;
-      }
       if (verdict.says("damaged_policies") &&
           disk.erase(std::string(k_store) + "/.varve-policies")) {
         // Otherwise a power failure during the repair brings the file back.
@@ -249,9 +241,8 @@ class QueueLife final : public FaultyQueue {
                "a backup has the retention: " + run.printed.text());
     VARVE_RULE(loss_is_told,
                !run.printed.says("has records that the store lacks") || is_end_cut_ ||
-                   nightly_.precedes_loss(backups().back()),
+                   has_noted_cut_ || nightly_.precedes_loss(backups().back()),
                "nothing is lost: " + run.printed.text());
-    told.is_of_repair = true;
     told.claims_no_harm = run.claims_no_harm();
     told.keeps_untouched = !run.discards_newer() && !run.takes_unproven();
     const bool regains_end = has_salvaged_blindly_ && run.takes_unproven();
@@ -268,7 +259,8 @@ class QueueLife final : public FaultyQueue {
 
   // Whether the last segment has lost records at its end that the newest backup has.
   bool has_longer_copy() {
-    if (!is_end_cut_ || damages_.size() != 1 || abandoned_.contains(backups().back())) {
+    if (!(is_end_cut_ || has_noted_cut_) || damages_.size() != 1 ||
+        abandoned_.contains(backups().back())) {
       return false;
     }
     const std::string& path = damages_[0].path;
@@ -286,18 +278,16 @@ class QueueLife final : public FaultyQueue {
     return epochs && must((*epochs)->list()).size() > 1;
   }
 
-  // A crash during a compaction can leave the old epoch, which is no longer part of the store.
-  bool is_in_superseded_epoch(const std::string& path) {
-    const auto bytes = disk.get(std::string(k_store) + "/CURRENT");
-    tay::Current current;
-    return bytes && !tay::decode_current(*bytes, current) &&
-           !path.contains(tay::epoch_path(current.epoch_id));
+  // A member of the report of `repair`, or of the detail of that of `salvage`.
+  static Json stated(const Printed& report, const std::string& member) {
+    const Json all = report.json();
+    return json_at(all, json_at(all, "detail").is_null() ? member : "detail." + member);
   }
 
   // Runs a repair, which a full disk or a crash may make the operator repeat. Returns the
   // consequences that it stated last.
   Announcement run_advised(const Printed::Command& command, const Printed& plan) {
-    const Announcement told(json_at(plan.json(), "detail.consequences"));
+    const Announcement told(stated(plan, "consequences"));
     tell(base::join(command, " "));
     if (one_in(8)) {
       if (!crash(one_in(2), 60, [&] { varve(command); }, [] {}) && !during("full disk")) {
@@ -328,8 +318,8 @@ class QueueLife final : public FaultyQueue {
   }
 
   static Announcement check_done(const Printed& done, const Announcement& told) {
-    VARVE_RULE(repair_works, !text_at(done.json(), "detail.original").empty(), done.text());
-    VARVE_RULE(told_beforehand, json_at(done.json(), "detail.consequences").text() == told.text,
+    VARVE_RULE(repair_works, !stated(done, "original").is_null(), done.text());
+    VARVE_RULE(told_beforehand, stated(done, "consequences").text() == told.text,
                "the dry run said " + told.text + '\n' + done.text());
     return told;
   }
@@ -390,13 +380,14 @@ class QueueLife final : public FaultyQueue {
 
   Announcement restore() {
     VARVE_RULE(repair_works, !backups().empty(), "only a backup can repair this");
-    Printed::Command command = {"restore",   one_of(backups()), "-o",       k_store,
-                                "--replace", "--json",          "--dry-run"};
+    const std::string backup = one_of(backups());
+    Printed::Command command = {"repair", k_store,  "--restore", backup,
+                                "--yes",  "--json", "--dry-run"};
     const Printed plan = varve(command);
-    VARVE_RULE(repair_works, plan.exit_code == 0, plan.text());
+    VARVE_RULE(repair_works, text_at(plan.json(), "outcome") == "planned", plan.text());
     command.pop_back();
     Announcement told = run_advised(command, plan);
-    after_restore(command[1], told);
+    after_restore(backup, told);
     return told;
   }
   void after_restore(const std::string& backup, Announcement& told) {
@@ -442,10 +433,6 @@ class QueueLife final : public FaultyQueue {
             told_beforehand, is_named || (told.warns_of_policies() && excuse("damaged policies")),
             std::format("{} of queue {} changes; the repair said {}", setting, queue, told.text));
         note(told.backup.empty() ? "policies put back" : "policy changed by a restore");
-      }
-      if (!told.is_of_repair && saved_policies_.contains(told.backup)) {
-        VARVE_RULE(repair_works, stored[queue] == saved_policies_[told.backup][queue],
-                   "the restored policies are not the backup's");
       }
     }
     policies_ = std::move(stored);
@@ -496,14 +483,9 @@ class QueueLife final : public FaultyQueue {
       if (!how.empty() || runs_again || job.is_unsure || !code.empty()) {
         nightly_.note_loss();
       }
-      if (runs_again && !is_held) {
-        VARVE_RULE(repair_works, !told.is_of_repair, why("runs again, and is not held"));
-        VARVE_RULE(told_beforehand,
-                   code == "jobs_run_again" || (code == "jobs_may_run_again" && told.allows(code)),
-                   why("runs again"));
-        note("job repeated by a repair");
-      } else if (job.is_held && job.is_live() && stored != nullptr &&
-                 !tay::is_terminal(stored->state) && !is_held) {
+      VARVE_RULE(repair_works, !runs_again || is_held, why("runs again, and is not held"));
+      if (job.is_held && job.is_live() && stored != nullptr && !tay::is_terminal(stored->state) &&
+          !is_held) {
         VARVE_RULE(told_beforehand, code.ends_with("run_again"), why("loses its hold"));
       } else if (!how.empty() && (stored == nullptr || tay::is_terminal(stored->state)) &&
                  !is_regained) {
@@ -542,46 +524,45 @@ class QueueLife final : public FaultyQueue {
 };
 
 LifePlan queue_plan() {
-  return {.name = "queue",
-          .make = [](std::uint64_t seed) { return std::make_unique<QueueLife>(seed, false); },
-          .seeds = 64,
-          .steps = 200,
-          .situations = {"damage", "full disk", "a hold"},
-          .events = {"first run", "later run", "RetryLater", "cancellation", "restart", "kill",
-                     "power failure", "backup", "compact", "salvage"},
-          .also = {"at_most_once refusal",
-                   "timeout",
-                   "manual retry",
-                   "release",
-                   "pruning",
-                   "restore",
-                   "salvage --hold",
-                   "salvage --renumber",
-                   "interrupted repair",
-                   "repair on a full disk",
-                   "job repeated by a repair",
-                   "job lost in a repair",
-                   "policies deleted",
-                   "complete fill",
-                   "salvage --skip-unreadable",
-                   "last copy kept",
-                   "jobs recovered",
-                   "salvage --fill-unproven",
-                   "harmless repair",
-                   "harmful repair",
-                   "plan read",
-                   "repair by fill",
-                   "consent to unproven data",
-                   "policy changed by a restore",
-                   "lost end found by a backup",
-                   "pruning after a repair without a loss"}};
+  return {
+      .name = "queue",
+      .make = [](std::uint64_t seed) { return std::make_unique<QueueLife>(seed, false, false); },
+      .seeds = 64,
+      .steps = 200,
+      .situations = {"damage", "full disk", "a hold"},
+      .events = {"first run", "later run", "RetryLater", "cancellation", "restart", "kill",
+                 "power failure", "backup", "compact", "salvage"},
+      .also = {"at_most_once refusal",
+               "timeout",
+               "manual retry",
+               "release",
+               "pruning",
+               "restore",
+               "salvage --renumber",
+               "interrupted repair",
+               "repair on a full disk",
+               "job lost in a repair",
+               "policies deleted",
+               "complete fill",
+               "salvage --skip-unreadable",
+               "last copy kept",
+               "jobs recovered",
+               "salvage --fill-unproven",
+               "harmless repair",
+               "harmful repair",
+               "plan read",
+               "repair by fill",
+               "consent to unproven data",
+               "policy changed by a restore",
+               "lost end found by a backup",
+               "pruning after a repair without a loss"}};
 }
 const LifeRegistration k_queue_life(queue_plan());
 
 // A plan of its own, so that the kept stories of the other take the same steps as before.
 LifePlan queue_terms_plan() {
   return {.name = "queue with terms",
-          .make = [](std::uint64_t seed) { return std::make_unique<QueueLife>(seed, true); },
+          .make = [](std::uint64_t seed) { return std::make_unique<QueueLife>(seed, true, false); },
           .seeds = 48,
           .steps = 200,
           .situations = {"damage", "full disk"},
@@ -591,7 +572,20 @@ LifePlan queue_terms_plan() {
 }
 const LifeRegistration k_queue_terms_life(queue_terms_plan());
 
+// Its server notes the durable end, which the other plans do without.
+LifePlan noted_queue_plan() {
+  return {.name = "queue with a durable end",
+          .make = [](std::uint64_t seed) { return std::make_unique<QueueLife>(seed, false, true); },
+          .seeds = 24,
+          .steps = 200,
+          .situations = {"damage"},
+          .events = {"restart", "kill", "power failure", "backup", "compact"},
+          .also = {"cut that the note shows", "restore", "salvage", "harmful repair"}};
+}
+const LifeRegistration k_noted_queue_life(noted_queue_plan());
+
 TEST(QueueLives, KeepTheRules) { run_lives(queue_plan()); }
+TEST(QueueLives, NoticeEachCutAndNoOther) { run_lives(noted_queue_plan()); }
 TEST(QueueLives, KeepLocksStopsAndExpiries) { run_lives(queue_terms_plan()); }
 
 }  // namespace

@@ -18,14 +18,15 @@ class QueueServer {
 
   // Starts as `varve job serve` does, which also replaces a store that has a torn tail.
   static Result<std::unique_ptr<QueueServer>> start(io::FileSystem& files, const std::string& path,
-                                                    io::Environment& environment) {
+                                                    io::Environment& environment,
+                                                    bool notes_end = true) {
     tay::JobStoreOptions opening;
     opening.environment = &environment;
-    opening.salvage_torn_tail = true;
     VARVE_TRY(tay::JobStore::open(files, path, opening));
     tay::LogWriterOptions options;
     options.environment = &environment;
     options.threads = 1;
+    options.notes_end = notes_end;
     VARVE_ASSIGN(auto candidate, tay::recovered(files, path, options, tay::Replayed::jobs));
     VARVE_ASSIGN(auto started, tay::activated_engine(candidate, options));
     VARVE_TRY(started.load_policies());

@@ -57,17 +57,20 @@ class WorkingQueue : public ProductLife {
     bool is_told_to_stop = false;
   };
 
-  WorkingQueue(std::uint64_t seed, bool has_terms)
-      : ProductLife(seed), has_terms_(has_terms), is_v2_(has_terms || !one_in(4)) {
+  WorkingQueue(std::uint64_t seed, bool has_terms, bool notes_end)
+      : ProductLife(seed),
+        has_terms_(has_terms),
+        notes_end_(notes_end),
+        is_v2_(has_terms || !one_in(4)) {
     must(disk.add_directory("/srv"));
     tay::JobStoreOptions options;
     options.environment = &environment;
+    options.format_version = is_v2_ ? 2 : 1;
     if (is_v2_) {
-      options.format_version = 2;
       options.retention = std::chrono::minutes(k_retention_ms / k_minute_ms);
     }
     must(tay::JobStore::create(disk, k_store, options));
-    server_ = must(QueueServer::start(disk, k_store, environment));
+    server_ = must(QueueServer::start(disk, k_store, environment, notes_end_));
     tell(is_v2_ ? "Store v2" : "Store v1");
   }
 
@@ -311,9 +314,10 @@ class WorkingQueue : public ProductLife {
     if (job.is_unsure || stored == nullptr) {
       return;
     }
-    const bool is_allowed =
-        cancels ? job.is_live()
-                : job.state == State::discarded || stored->state == State::retryable;
+    const bool is_running = std::ranges::count(runs_, id, &Run::job) != 0;  // past its timeout
+    const bool is_allowed = cancels ? job.is_live()
+                                    : !is_running && (job.state == State::discarded ||
+                                                      stored->state == State::retryable);
     if (cancels && has_terms_ && !one_in(4)) {
       stop(id, job);
       return;
@@ -507,6 +511,7 @@ class WorkingQueue : public ProductLife {
   }
 
   const bool has_terms_;
+  const bool notes_end_;  // otherwise the server writes the format alone, as Tay does
   const bool is_v2_;
   std::unique_ptr<QueueServer> server_;  // null while none runs
   std::map<std::string, ModelJob> jobs_;

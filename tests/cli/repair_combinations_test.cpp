@@ -92,7 +92,7 @@ TEST_F(Repair, RestoreJudgesStoresThatSalvageDoesNotTake) {
   must("cp -r data broken");
   corrupt("$(find broken -name seg_0.bin)", 30);
   must("varve backup broken -o tenants-backup");
-  refuses("varve restore tenants-backup -o data --replace", 2, "is damaged");
+  refuses("varve repair data --restore tenants-backup --yes", 2, "is damaged");
 }
 
 TEST_F(Repair, APartOfAJobStoreIsNotTakenForTheWhole) {

@@ -192,6 +192,7 @@ TEST_P(RepairImpact, DamagedPoliciesAreDamage) {
 TEST_P(RepairImpact, ALastSegmentWithoutItsHeaderIsALossOfUnknownSize) {
   ASSERT_TRUE(open().value()->seal());
   ASSERT_EQ(run_all(), "45");
+  ASSERT_TRUE(files.erase("/jobs/.varve-end"));
   for (const std::uint64_t size : {20U, 0U}) {
     ASSERT_TRUE(files.set_size(last_segment(), size));
     FindingList findings;
@@ -200,7 +201,6 @@ TEST_P(RepairImpact, ALastSegmentWithoutItsHeaderIsALossOfUnknownSize) {
     EXPECT_EQ(told(), "jobs_held=2[4 5] jobs_may_vanish>=0");
   }
   ASSERT_TRUE(files.erase(last_segment()));
-  ASSERT_TRUE(files.erase("/jobs/.varve-end"));
   FindingList findings;
   verify(findings);
   EXPECT_EQ(findings.findings().at(0).code, "no_active_segment");

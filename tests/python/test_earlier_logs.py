@@ -10,7 +10,7 @@ import unittest
 import warnings
 
 import varve
-from query_support import VARVE, run, scratch
+from query_support import VARVE, printed, run, scratch
 
 ARCHIVE = pathlib.Path(__file__).resolve().parents[1] / "earlier/log/stores.tar.gz"
 LOGS = ("c", "c-filled", "python", "python-lazy")
@@ -69,6 +69,15 @@ class EarlierLogs(unittest.TestCase):
         self.assertEqual(self.shell(command), 2)
         self.assertFalse((path / "varve-standalone").exists())
         self.assertRaises(varve.Error, varve.open_log, path)
+
+    def test_stored_positions_convert_to_numbers_as_the_upgrade_step_says(self):
+        path, generation = self.stores / "python-lazy", "16651763487968486282"
+        # The first record, the end of the first segment, the start of the next, and the log's end.
+        for offset, numbers in (39, [2]), (79, [4]), (67108864, [4]), (67108904, []):
+            position = subprocess.check_output(["printf", "%016x@%u", generation, str(offset)],
+                                               text=True)
+            rows = printed("cat", path, "--from", position, "--limit", 1)
+            self.assertEqual([row["number"] for row in rows], numbers)
 
     def test_an_encrypted_store_continues_with_its_key(self):
         path, key = self.stores / "encrypted", self.stores / "encrypted.key"

@@ -47,6 +47,7 @@ sessions = orm.sessionmaker(create_engine("sqlite:///shop.db?timeout=120"))
 def charge(name):
     pay(name)
     with sessions.begin() as session:
+        session.execute(text("insert into payments values (:name)"), {"name": name})
         mail.using(on_commit=session).enqueue(name)
 
 def request(name):
@@ -75,7 +76,8 @@ def mail(name):
 @task
 def charge(name):
     pay(name)
-    with transaction.atomic():
+    with transaction.atomic():  # which keeps every other writer waiting
+        connection.cursor().execute("insert into payments values (%s)", [name])
         mail.enqueue(name)
 
 @transaction.atomic
@@ -108,7 +110,7 @@ class Absences(Application):
         self.write("shop.py", source)
         self.source, self.environment = source, {**os.environ, "TIMEOUT": str(timeout)}
         self.orders = self.enterContext(contextlib.closing(sqlite3.connect("shop.db")))
-        self.orders.execute("create table orders (name)")
+        self.orders.executescript("create table orders (name); create table payments (name)")
         self.start_all("--create")
 
     def start_all(self, *options):

@@ -3,13 +3,15 @@
 import asyncio
 import datetime
 import itertools
+import os
 import shlex
+import signal
 import threading
 import time
 import unittest
 from unittest import mock
 
-from application import Application
+from application import NOTE, Application
 from served import until
 from sqlalchemy import create_engine, event, orm, text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
@@ -193,6 +195,31 @@ class Sessions(Application):
         self.assertRaisesRegex(QueueError, "wait for it after the commit", handle.result)
         self.session.commit()
         self.assertEqual(self.stored(), {"first", "second"})
+
+    def test_a_job_waits_for_a_server_only_after_its_commit(self):
+        self.write("shop.py", SHOP + NOTE + """
+import os
+from sqlalchemy import create_engine, event, orm
+@app.task
+def order():
+    note("began")
+    while not os.path.exists("gate"):
+        time.sleep(0.02)
+    with orm.Session(create_engine("sqlite://")) as session, session.begin():
+        event.listen(session.connection(), "commit", lambda _: note("committing"))
+        send.using(on_commit=session).enqueue("Ada")
+""")
+        server = self.serve("--create")
+        self.job("add", "--worker", "shop.order")
+        self.worker()
+        until(self.notes)
+        server.send_signal(signal.SIGSTOP)
+        self.addCleanup(server.send_signal, signal.SIGCONT)
+        os.waitid(os.P_PID, server.pid, os.WSTOPPED)
+        self.write("gate", "")
+        until(lambda: self.notes()["committing"])
+        server.send_signal(signal.SIGCONT)
+        until(lambda: len(self.shop.app.jobs(state="completed")) == 2)
 
     def test_later_commits_queue_behind_one_that_found_no_server(self):
         self.serve("--create")

@@ -52,11 +52,12 @@ class Backlog:
         self._has_thread = False
 
     def require_server(self) -> None:
-        """Raises QueueError, while the caller can still roll back."""
+        """Raises QueueError, while the caller can still roll back. A job asks nothing: it waits
+        after its commit, and here it would do so with its transaction's locks."""
         if len(self._jobs) >= _MAX_KEPT_JOBS:
             raise QueueError(f"{len(self._jobs)} jobs of earlier transactions could not be stored "
                              f"yet ({self._jobs[0].problem})", "capacity")
-        if not self.is_of_test:
+        if not self.is_of_test and job_deadline.get() <= time.monotonic():
             self._exchange([_ANY_QUESTION])
 
     def find(self, job_id: str) -> DeferredJob | None:

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """What a backup has of a queue is not lost: after a compaction, at a lost end, or while it runs."""
 import datetime
+import hashlib
 import json
 import os
 import re
@@ -263,6 +264,17 @@ class UnpackedQueue(QueueTest):
         with self.open() as queue:
             self.run_job(queue, 1)
 
+    def test_a_backup_with_a_file_that_no_copy_gets_today_is_restored_without_it(self):
+        Path("copy/jobs/.varve-server").write_bytes(b"{}")
+        catalogue = json.loads(Path("copy/backup.json").read_text())
+        catalogue["files"].append({"path": "jobs/.varve-server", "bytes": 2,
+                                   "sha256": hashlib.sha256(b"{}").hexdigest()})
+        Path("copy/backup.json").write_text(json.dumps(catalogue))
+        self.varve("verify", "copy")
+        self.varve("restore", "copy", "-o", "jobs")
+        self.varve("repair", "other", "--restore", "copy", "--yes", code=1)
+        self.assertEqual(list(Path().glob("*/.varve-server")), [])
+
     def test_python_holds_them_too(self):
         varve.restore("copy", "jobs")
         self.assertEqual(set(self.states("--held")), {1})
@@ -285,8 +297,10 @@ class CutQueue(QueueTest):
     def test_every_command_reports_the_cut_until_a_repair_holds_the_jobs(self):
         os.truncate(segments()[0], self.waiting_bytes)
         self.assertRaisesRegex(varve.Error, "`varve repair jobs`", self.open)
-        self.varve("job", "serve", "jobs", "--socket", "socket", code=2)
-        self.varve("job", "add", "jobs", "--worker", "mail", code=2)
+        for words in ["serve", "jobs", "--socket", "socket"], ["add", "jobs", "--worker", "mail"]:
+            done = subprocess.run([VARVE, "job", *words], capture_output=True, text=True,
+                                  check=False)
+            self.assertEqual((done.returncode, done.stderr.count("varve repair")), (2, 1), done)
         for quick in [], ["--quick"]:
             self.assertIn("varve repair jobs", self.varve("verify", "jobs", *quick, code=2))
         self.back_up(code=2)

@@ -12,6 +12,7 @@
 #include "engine/files/staging_directory.hpp"
 #include "engine/replace/store_guard.hpp"
 #include "io/join.hpp"
+#include "model/common_entries.hpp"
 #include "model/descriptor.hpp"
 #include "model/missing_product.hpp"
 #include "model/repair_advice.hpp"
@@ -118,6 +119,11 @@ Result<RestoreSource> find_restore_source(std::span<const Format* const> formats
   below.erase(0, catalogue->store.size() + 1);
   RestoreSource source{directory, io::join(directory, catalogue->store), *std::move(catalogue),
                        format};
+  // No copy gets these, but an earlier release that did not know one has backed it up.
+  std::erase_if(source.catalogue.files, [](const model::ListedFile& file) {
+    return !file.path.empty() &&
+           model::rule_for(model::k_uncopied_entries, io::split_path(file.path).name) != nullptr;
+  });
   if (!below.empty()) {
     VARVE_TRY(narrow_to_tenant(files, below, source));
   }

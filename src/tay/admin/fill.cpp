@@ -251,9 +251,8 @@ struct QueueFillRules final : model::LogFillRules {
   }
   std::string_view blind_spots() const override {
     return "A queue cannot show that its policies, its locks or its holds were deleted, or its "
-           "newest "
-           "records together with .varve-end. Jobs then vanish or run again, and paused or limited "
-           "queues run at full speed; `varve job policy` prints the policies that remain.";
+           "newest records together with .varve-end. Jobs then vanish or run again, and paused or "
+           "limited queues run at full speed; `varve job policy` prints the policies that remain.";
   }
 };
 

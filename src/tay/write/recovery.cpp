@@ -161,6 +161,7 @@ std::optional<Refusal> refuse_cut_log(const Ownership& owner, const PhysicalFact
   auto cut = check_durable_end(*noted, end_of_segments(facts.store_id, epoch_id, facts.segments),
                                facts.segments_prefix);
   if (cut) {
+    cut->expected = cut->actual = {};  // so that the error's text ends with the advice
     cut->message += "; run `" + model::repair_command(owner.path()) + '`';
   }
   return cut;

@@ -281,7 +281,7 @@ with check.assertRaises(SystemExit), atomic():
     app._backlog()._exchange = mock.Mock(side_effect=itertools.chain(
         [SystemExit(1)], itertools.repeat(QueueError("away", "no_listener"))))
 """).splitlines()
-        self.assertRegex(first, "could not be stored.*varve job add.*Ada")
+        self.assertRegex(first, "may or may not be stored.*varve job add.*Ada")
         self.assertRegex(second, "varve job add.*Bob")
 
     def test_the_tests_of_a_site_run_their_jobs_and_leave_the_queue_alone(self):

@@ -221,6 +221,19 @@ def order():
         server.send_signal(signal.SIGCONT)
         until(lambda: len(self.shop.app.jobs(state="completed")) == 2)
 
+    def test_an_unknown_outcome_stays_unknown(self):
+        self.serve("--create")
+        refused = QueueError("away; nothing was changed", "no_listener")
+        for first, outcome in ((refused, "could not be"),
+                               (QueueError("silent", "unknown_outcome"), "may or may not be")):
+            self.send.enqueue("Ada")
+            with (self.away(itertools.chain([first], itertools.repeat(refused))),
+                  self.assertLogs("varve.tasks", "WARNING") as logged):
+                self.session.commit()
+                self.shop.app._backlog()._give_up()
+            self.assertEqual([(f"{outcome} stored" in line, "nothing was changed" in line)
+                              for line in logged.output], [(True, False)] * 2)
+
     def test_later_commits_queue_behind_one_that_found_no_server(self):
         self.serve("--create")
         sent = []

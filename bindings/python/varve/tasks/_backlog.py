@@ -15,7 +15,7 @@ import threading
 import time
 from collections.abc import Iterable, Iterator, Sequence
 
-from ._client import JOBS_PER_WRITE, Exchange, QueueError, frame
+from ._client import JOBS_PER_WRITE, OUTCOMES, Exchange, QueueError, frame
 from ._commit import DeferredJob
 from ._job import job_deadline
 from ._values import Message
@@ -65,6 +65,7 @@ class Backlog:
 
     def _send(self, jobs: Sequence[DeferredJob]) -> None:
         accepted: list[tuple[DeferredJob, Message]] = []
+        batch: list[DeferredJob] = []
         try:
             for batch in _batches(jobs):
                 replies = self._exchange([job.frame for job in batch])
@@ -74,13 +75,19 @@ class Backlog:
                         accepted.append((job, reply))
                         continue
                     job.problem, job.was_refused = reply["error"]["message"], True
+                    job.may_be_stored = False  # or its id would have been found
                     if reply["error"].get("kind") in _FINAL_KINDS:
                         job.log_loss()
         except BaseException as error:
             is_interruption = not isinstance(error, Exception)
+            reason = error.reason if isinstance(error, QueueError) else ""
+            for job in batch:
+                job.may_be_stored |= reason != "no_listener"
+            # The error's outcome is that of the last attempt alone.
+            problem = (f"interrupted by {type(error).__name__}" if is_interruption
+                       else str(error).removesuffix(f"; {OUTCOMES.get(reason)}"))
             for job in (job for job in jobs if not job.is_settled):
-                job.problem = (f"interrupted by {type(error).__name__}" if is_interruption
-                               else str(error))
+                job.problem = problem
                 if self.is_of_test:  # whose queue is never away
                     job.log_loss()
             if is_interruption:

@@ -24,6 +24,9 @@ _DESCRIPTOR = struct.Struct("i")
 _DECODER = json.JSONDecoder()
 # By these, a server of 0.9 is known. Later ones state their `protocol`.
 _KEYS_OF_0_9 = ("serves_tasks", "offers_tasks", "takes_heartbeats", "grants_leases", "supervises")
+# What a call that got no reply has done, by the reason of its QueueError.
+OUTCOMES = {"no_listener": "nothing was changed",
+            "unknown_outcome": "a change may or may not be stored"}
 
 # A forked child must not keep these open, or the other end would not notice its parent's death.
 not_inherited: weakref.WeakSet[socket.socket | IO[bytes]] = weakref.WeakSet()

@@ -72,6 +72,7 @@ class DeferredJob:
         self.announce: Callable[[Message], None] = lambda _: None  # gets the reply that stored it
         self.is_settled = False  # it is stored, or logged as lost
         self.is_kept = self.was_refused = False  # by its Backlog, and by the server
+        self.may_be_stored = False  # some attempt has got no reply
         self.problem = "earlier jobs are still waiting"
         task = self._request["task"]
         check_value_count(task, self._request["args"])
@@ -118,15 +119,18 @@ class DeferredJob:
         log.warning("job %s (%s) is dropped, because PostgreSQL has rolled its transaction back "
                     "after an error that the program caught", self.id, self._request["task"])
 
+    def _failure(self) -> str:
+        outcome = "may or may not be stored" if self.may_be_stored else "could not be stored"
+        return (f"job {self.id} ({self._request['task']}) {outcome} after its transaction "
+                f"committed ({self.problem})")
+
     def log_delay(self) -> None:
         """With the command, because a process that is killed logs nothing more."""
         self.is_kept = True
-        log.warning("job %s (%s) is not stored yet (%s); this process keeps trying, and if it is "
-                    "killed first, run: %s", self.id, self._request["task"], self.problem,
-                    self._command())
+        log.warning("%s; this process keeps trying, and if it is killed first, run: %s",
+                    self._failure(), self._command())
 
     def log_loss(self) -> None:
         self.is_settled = True
-        log.error("job %s (%s) could not be stored after its transaction committed (%s); to "
-                  "enqueue it again, run: %s", self.id, self._request["task"], self.problem,
+        log.error("%s; to enqueue it, which never adds it twice, run: %s", self._failure(),
                   self._command())

@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from ._address import OWNER_LOCK, Address
-from ._client import Connection, QueueError
+from ._client import OUTCOMES, Connection, QueueError
 from ._job import job_deadline
 from ._servers import TemporaryServer, stand_in_for
 from ._values import Message
@@ -147,7 +147,7 @@ class Client:
 
     def _await_replies(self, frames: Sequence[bytes]) -> list[Message]:
         called_at = now = time.monotonic()
-        reason, outcome = "no_listener", "nothing was changed"
+        reason = "no_listener"
         try:
             # A refusal costs no time, and the server may have returned since the last probe.
             if now >= self._outage_began + self._timeout and now >= job_deadline.get() and (
@@ -159,7 +159,7 @@ class Client:
                     connection = reused or self._connect(seconds)
                     if connection.socket.gettimeout() != seconds:
                         connection.socket.settimeout(seconds)
-                    reason, outcome = "unknown_outcome", "a change may or may not be stored"
+                    reason = "unknown_outcome"
                     replies = connection.exchange(frames)
                     self._note_answer(connection)
                     return replies
@@ -174,7 +174,7 @@ class Client:
         except QueueError as error:
             if error.reason != "no_listener":
                 raise
-            raise QueueError(f"{error}; {outcome}", reason) from None
+            raise QueueError(f"{error}; {OUTCOMES[reason]}", reason) from None
 
     def exchange(self, frames: Sequence[bytes]) -> list[Message]:
         try:

@@ -89,6 +89,48 @@ class StandIns(Outage):
         self.stop(worker)
         self.varve("compact", self.store)  # it has ended with its worker
 
+    def test_the_outage_is_not_over_when_the_stand_in_goes(self):
+        self.worker("--status-file", "status")
+        self.stop(self.server)
+        until(lambda: "a stand-in stores" in self.status())
+        os.remove("jobs/.varve-server")
+        until(lambda: "there is no stand-in until" in self.status())
+        self.assertNotIn("no problem", self.log.read_text())
+        self.serve()
+        self.await_log("no problem")
+
+    def test_a_worker_that_may_start_a_server_takes_its_job_to_the_returning_one(self):
+        self.write("shop.py", SHOP.replace("start_server=False, ", ""))
+        _, handle = self.paying("--processes", "2")
+        self.stop(self.server)
+        self.assertEqual(self.shop.echo.enqueue("away").result(PATIENCE_S), "away")
+        self.serve()  # which returns only once the worker's own server has made way
+        self.assertEqual(self.shop.echo.enqueue("back").result(PATIENCE_S), "back")
+        self.write("gate", "")
+        self.shop.app.job(handle.result(PATIENCE_S)).result(PATIENCE_S)
+        self.assertEqual((set(self.notes().values()), handle.info().runs), ({1}, 1))
+
+    def test_an_error_says_why_there_is_none(self):
+        def refusal(path="jobs", seconds=0.1):
+            with self.assertRaises(QueueError) as raised:
+                self.impatient(seconds, path).enqueue(1)
+            self.assertNotIn("--socket-mode", str(raised.exception))
+            return str(raised.exception)
+
+        self.pause()
+        self.assertRegex(refusal(), r"\); the server is there but does not answer[^`]*$")
+        self.server.kill()
+        self.server.wait()
+        shutil.copytree("jobs", "copy", ignore=shutil.ignore_patterns(".varve-socket"))
+        self.assertIn("no stand-in until that has served this store", refusal("copy"))
+        self.assertIn("there is no queue at that path", refusal("missing"))
+        with mock.patch("os.geteuid", return_value=60_001):
+            self.assertIn("only the store's owner", refusal())
+        with mock.patch.object(_servers, "_program", return_value=None):
+            self.assertIn("needs the program", refusal())
+        with mock.patch.object(_servers, "_program", return_value=shutil.which("false")):
+            self.assertRegex(refusal(seconds=2), r"\); a stand-in has exited with code 1[^`]*$")
+
     def test_a_stopping_worker_leaves_its_results_and_next_steps_in_the_store(self):
         worker, handle = self.paying("--processes", "1")
         worker.terminate()

@@ -82,12 +82,10 @@ class Address:
         return os.path.realpath(self.path) + ".sock"
 
     def remedy(self) -> str:
-        """For a server that does not answer."""
+        """For a server that cannot be found."""
         if self.socket:
             return f"start `varve job serve` with `--socket {shlex.quote(self.socket)}`"
-        return (f"start `varve job serve {shlex.quote(self.path)}`, which a worker also does "
-                "unless start_server is False; for another user, who must be in the socket's "
-                "group, add `--socket-mode 660`")
+        return f"start `varve job serve {shlex.quote(self.path)}`"
 
     def token(self) -> str:
         """What identifies the store, as far as this process can see it."""

@@ -13,6 +13,7 @@ from ._client import QueueError
 from ._control import Control
 from ._log import log, printable
 from ._loop import BLOCKED_SECONDS, LoopSlot
+from ._servers import SILENCE_SECONDS, StandIn, advice
 from ._slot import CLEANUP_SECONDS, Slot
 from ._values import Message
 
@@ -57,16 +58,17 @@ class Health:
     """For the main thread. `own_tasks` are not reported as lacking a worker. Jobs that wait outside
     the worker's `queues` are only logged."""
 
-    def __init__(self, app: App, control: Control, own_tasks: Sequence[str],
-                 queues: Sequence[str] | None, status_file: str | None) -> None:
+    def __init__(self, app: App, control: Control, stand_in: StandIn | None,
+                 own_tasks: Sequence[str], queues: Sequence[str] | None,
+                 status_file: str | None) -> None:
         self._app, self._own_tasks, self._queues = app, own_tasks, queues
         self._patient_until = float("inf")
         self._other_waits: list[str] = []
         self._status_file = status_file and os.path.abspath(status_file)
-        self._control = control
+        self._control, self._stand_in = control, stand_in
         self._check_at = 0.0
         self._answered_at = time.monotonic()
-        self._absence = self._sent_status = ""
+        self._absence = self._advice = self._sent_status = ""
         self._is_stopping = False
         self._unclaimed_since: dict[str, float] = {}
         self._problems: list[str] = []
@@ -114,16 +116,19 @@ class Health:
             reply = self._poll()
         except (OSError, QueueError) as error:
             self._unclaimed_since = {}
-            if now - self._answered_at < _SERVER_PATIENCE_SECONDS:
+            if now - self._answered_at < _SERVER_PATIENCE_SECONDS and not self._absence:
                 return []
-            self._absence = self._absence or (
-                f"waiting for a server of {address.path} ({error}); {address.remedy()}")
+            known = advice(address, self._stand_in, time.monotonic() - now > SILENCE_SECONDS)
+            if known != self._advice:  # the error may differ each time, which would fill the log
+                self._advice = known
+                self._absence = f"waiting for a server of {address.path} ({error}); {known}"
             return [self._absence]
-        self._answered_at, self._absence = now, ""
+        self._answered_at, self._absence, self._advice = now, "", ""
         if self._control.has_stand_in():
             self._unclaimed_since, self._other_waits = {}, []
-            return [f"waiting for a server of {address.path} (a stand-in stores jobs and results, "
-                    f"but starts no job); start `varve job serve {shlex.quote(address.path)}`"]
+            self._absence = (f"waiting for a server of {address.path} (a stand-in stores jobs and "
+                             f"results, but starts no job); {address.remedy()}")
+            return [self._absence]
         self._unclaimed_since = {name: self._unclaimed_since.get(name, now)
                                  for name in reply.get("tasks", ()) if name not in self._own_tasks}
         cancel = ["varve", "job", "cancel", address.store_word, "--worker"]

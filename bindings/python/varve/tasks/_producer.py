@@ -19,7 +19,7 @@ from collections.abc import Callable, Sequence
 from ._address import OWNER_LOCK, Address
 from ._client import OUTCOMES, Connection, QueueError
 from ._job import job_deadline
-from ._servers import TemporaryServer, stand_in_for
+from ._servers import SILENCE_SECONDS, TemporaryServer, advice, stand_in_for
 from ._values import Message
 
 lazy import asyncio
@@ -29,7 +29,6 @@ lazy from ._tls import TlsAddress  # which needs ssl
 
 _MAX_IDLE_SECONDS = 30  # the server closes a producer's connection after twice that
 _MIN_ATTEMPT_SECONDS = 0.5
-_SILENCE_SECONDS = 0.25  # an attempt that fails later than this has met a server that hangs
 _PROBE_SECONDS = 0.5  # between two attempts of that thread
 _REMINDER_SECONDS = 60
 _ASYNC_THREADS = 32  # each needs a connection
@@ -102,7 +101,7 @@ class Client:
 
     def _note_failure(self, tried_at: float, error: OSError) -> None:
         self._idle.clear()
-        self._problem, self._is_silent = str(error), time.monotonic() - tried_at > _SILENCE_SECONDS
+        self._problem, self._is_silent = str(error), time.monotonic() - tried_at > SILENCE_SECONDS
         self._outage_began = min(self._outage_began, tried_at)
 
     def _finds_server(self, seconds: float) -> bool:
@@ -135,8 +134,9 @@ class Client:
         return max(min(called_at, self._outage_began) + self._timeout, job_deadline.get())
 
     def _unanswered(self) -> QueueError:
+        known = advice(self._address, self._stand_in, self._is_silent)
         return QueueError(f"no server of {self._address.path} answered within {self._timeout:g} s "
-                          f"({self._problem}); {self._address.remedy()}", "no_listener")
+                          f"({self._problem}); {known}", "no_listener")
 
     def _attempt_seconds(self, called_at: float, now: float) -> float:
         """Full time for a first attempt. An outage leaves only the rest."""

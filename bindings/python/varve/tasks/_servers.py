@@ -16,6 +16,7 @@ lazy import shutil
 lazy import subprocess
 lazy import tempfile
 lazy from ._log import log
+lazy from ._tls import TlsAddress
 
 _RESTART_SECONDS = 0.5  # between two starts of a server
 _MAX_BACKOFF_SECONDS = 60  # a stand-in that fails may first have replayed the whole log
@@ -23,6 +24,10 @@ _MAX_SOCKET_PATH_BYTES = 107
 # Damage, wrong usage, a missing directory, something else at the path, or no permission.
 _FINAL_EXIT_CODES = (2, 3, 64, 66, 73, 77)
 _SERVER_NOTE = ".varve-server"
+SILENCE_SECONDS = 0.25  # an attempt that fails later than this has met a server that hangs
+_SILENT = "the server is there but does not answer; it may be starting, paused or overloaded"
+_OTHER_USER = ("another user than the store's owner needs a server with `--socket-mode 660`, and "
+               "membership in the socket's group")
 
 
 def _program() -> str | None:
@@ -127,6 +132,7 @@ class StandIn(_Server):
         super().__init__(address.path, "stand-in")
         self._address = address
         self._backoff = 0.0  # since the last failure; 0 once a server has answered
+        self._failure = ""  # why the latest has ended, since then
 
     def is_possible(self) -> bool:
         """Whether this process could start one. The socket of another user's server, even of
@@ -146,6 +152,24 @@ class StandIn(_Server):
             return False
         return isinstance(note, dict) and note.get("store") == self._address.token()
 
+    def explain(self) -> str:
+        """Why there is no server, and what to do about it."""
+        remedy = self._address.remedy()
+        try:
+            if has_server(self._path):
+                return _SILENT
+            if os.stat(os.path.join(self._path, OWNER_LOCK)).st_uid != os.geteuid():
+                return f"{remedy}; only the store's owner can start a stand-in"
+        except PermissionError:
+            return f"{remedy} if it does not run; {_OTHER_USER}"
+        except OSError:
+            return f"there is no queue at that path; check it and its mount, or {remedy}"
+        if not self._has_note():
+            return f"{remedy}; there is no stand-in until that has served this store"
+        if _program() is None:
+            return f"{remedy}; a stand-in needs the program `varve` on the PATH"
+        return self._failure or remedy
+
     def _back_off(self) -> None:
         self._backoff = min(2 * (self._backoff or _RESTART_SECONDS), _MAX_BACKOFF_SECONDS)
         self._next_start = time.monotonic() + self._backoff
@@ -154,13 +178,17 @@ class StandIn(_Server):
         """Some server has answered, so earlier failures no longer count."""
         with self._lock:
             self._take_exit_code()
-            self._backoff = self._next_start = 0.0
+            self._backoff, self._next_start, self._failure = 0.0, 0.0, ""
 
     def keep_running(self) -> bool:
         """Starts one if it is needed. Returns False if none can be expected to help."""
         with self._lock:
-            if self._take_exit_code():
+            if code := self._take_exit_code():
+                self._failure = f"a stand-in has exited with code {code}; the reason is on stderr"
                 self._back_off()
+            elif code == 0:
+                self._failure = ("a stand-in has made way, as for a repair or a compaction; "
+                                 f"afterwards, {self._address.remedy()}")
             if self._process is not None:
                 return not self._backoff
             if not self._has_note() or not self.is_possible():
@@ -170,10 +198,17 @@ class StandIn(_Server):
                         and (program := _program())):
                     self._start(program)
             except OSError as error:
-                log.warning("no stand-in for the server of %s can be started: %s", self._path,
-                            error)
+                self._failure = f"no stand-in can be started: {error}"
+                log.warning("%s", self._failure)
                 self._back_off()
             return not self._backoff
+
+
+def advice(address: Address | TlsAddress, stand_in: StandIn | None, is_silent: bool) -> str:
+    """What is known about a server that has not answered. `is_silent` if the attempt timed out."""
+    if is_silent and not address.is_remote:
+        return _SILENT
+    return address.remedy() if stand_in is None else stand_in.explain()
 
 
 def stand_in_for(address: object) -> StandIn | None:

@@ -107,8 +107,10 @@ class Worker:
         self._life = Life(crew, [] if options.processes else self._slots)
         self._control = Control(app, self._command, self._takes_all)
         self._watch = Watch(self._control)
-        self._health = Health(app, self._control, [] if framework else list(app._tasks),
-                              options.queues, options.status_file)
+        self._stand_in = stand_in_for(app._address)
+        self._health = Health(app, self._control, self._stand_in,
+                              [] if framework else list(app._tasks), options.queues,
+                              options.status_file)
         self._stopping = False
         self._server: TemporaryServer | None = None
         # Its server may run the jobs of other workers too, and must outlast them.
@@ -119,7 +121,6 @@ class Worker:
                 # A program of 0.9 has the first two only on request.
                 "--fair-queues", "--isolate-crashes", f"--drain={self._drain_ms}ms",
                 *app._server_options])
-        self._stand_in = stand_in_for(app._address)
         if self._stand_in is not None:
             crew.starts_stand_in = self._stand_in.is_possible
         self._owes_since = math.inf  # while a stopping worker has results that no server takes

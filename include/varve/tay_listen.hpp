@@ -59,7 +59,9 @@ struct ListenerStatistics {
   // whose heartbeats are missing.
   std::uint64_t unserved_tasks = 0;
   std::uint64_t frozen_workers = 0;
-  // Among the open runs: those whose workers could give their results to a stand-in.
+  // Among the open runs: those whose workers would take them to the next server, and those whose
+  // workers could also give their results to a stand-in.
+  std::uint64_t leased_runs = 0;
   std::uint64_t runs_with_stand_in = 0;
 };
 

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <initializer_list>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/reasons.hpp"
@@ -326,11 +327,17 @@ JobRoutes::Answer JobRoutes::complete(const Call& call) {
 }
 
 void JobRoutes::expire_workers() {
+  // After a pause of this process, the workers' requests have yet to be read.
+  constexpr std::chrono::seconds k_min_pause(5);
+  const auto now = std::chrono::steady_clock::now();
   std::vector<Session> removed;
   base::MutexLock lock(mutex_);
+  if (now - std::exchange(expired_at_, now) >= k_min_pause) {
+    excused_until_ = now + k_session_silence;
+  }
   for (auto next = sessions_.begin(); next != sessions_.end();) {
     const auto current = next++;
-    if (current->second->has_ended() || current->second->is_silent()) {
+    if (current->second->has_ended() || (now >= excused_until_ && current->second->is_silent())) {
       removed.push_back(std::move(sessions_.extract(current).mapped()));
     }
   }

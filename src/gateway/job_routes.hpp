@@ -2,6 +2,7 @@
 // Each request of Tay's HTTP protocol, as requests on the job server's socket.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <functional>
 #include <map>
@@ -67,6 +68,9 @@ class JobRoutes {
 
   mutable base::Mutex mutex_;  // taken before that of a session
   std::map<std::string, Session, std::less<>> sessions_ VARVE_GUARDED_BY(mutex_);  // by token
+  using Time = std::chrono::steady_clock::time_point;
+  Time expired_at_ VARVE_GUARDED_BY(mutex_) = Time::clock::now();  // by expire_workers()
+  Time excused_until_ VARVE_GUARDED_BY(mutex_);                    // no worker counts as silent
 };
 
 }  // namespace varve::gateway

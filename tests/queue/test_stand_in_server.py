@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 import socket
 import struct
 import subprocess
@@ -143,6 +144,31 @@ class StandInServer(Served):
         self.stop()
         self.assertIn("the workers keep 1 running job", self.log.read_text())
         self.assertNotIn("waiting", self.log.read_text())
+
+    def test_a_workers_server_obeys_the_note_and_hands_a_leased_run_to_the_permanent_one(self):
+        self.directory.chmod(0o710)
+        self.restart("--backlog-bytes", "1", "--socket-mode", "660")
+        admitted = json.loads(self.note.read_text())["socket_group"] is not None
+        self.stop()
+        temporary = self.serve("--temporary", "worker", "--drain", "1h", stdin=subprocess.PIPE)
+        self.assertEqual(os.stat(self.socket).st_mode & 0o777, 0o660 if admitted else 0o600)
+        self.busy_worker()
+        self.assertEqual(Peer(self).ask("enqueue", task="w")["error"]["reason"], "backlog_bytes")
+        successor = self.start(VARVE, "job", "serve", self.store, "--socket", self.socket,
+                               stdout=subprocess.PIPE)
+        self.assertEqual(temporary.wait(PATIENCE_S), 0)
+        self.assertTrue(successor.stdout.readline())
+        self.assertEqual([job["state"] for job in self.lines("state")], ["executing"])
+
+    def test_a_server_says_that_it_waits_for_a_paused_stand_in(self):
+        self.stop()
+        stand_in = self.stand_in()
+        stand_in.send_signal(signal.SIGSTOP)
+        server = self.start(VARVE, "job", "serve", self.store, "--socket", self.socket,
+                            stdout=subprocess.PIPE)
+        self.await_log("waits until a stand-in")
+        stand_in.send_signal(signal.SIGCONT)
+        self.assertTrue(server.stdout.readline())
 
     def test_no_command_retries_a_job_whose_function_outlasts_its_own_timeout(self):
         _, run = self.busy_worker("--timeout-ms", "1", "--max-attempts", "1", starts_stand_in=True)

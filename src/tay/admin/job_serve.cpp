@@ -12,6 +12,7 @@
 #include "tay/commands/append.hpp"
 #include "tay/queue/server/store_presence.hpp"
 #include "tay/queue/torn_tail.hpp"
+#include "tay/read/refusal.hpp"
 #include "varve/tay.hpp"
 
 namespace varve::tay {
@@ -21,6 +22,8 @@ namespace {
 constexpr std::chrono::milliseconds k_standby_interval(100);
 constexpr std::chrono::days k_created_retention(7);
 constexpr std::chrono::seconds k_default_drain(30);
+// Longer than any owner is awaited that has not announced its exit.
+constexpr std::chrono::seconds k_unreported_wait = k_lock_wait + std::chrono::seconds(1);
 // How often a server reports its status and checks whether it must yield. One that starts no jobs
 // checks more often, because jobs wait until it has gone.
 constexpr std::chrono::milliseconds k_status_interval(1000);
@@ -45,6 +48,44 @@ Result<std::unique_ptr<JobStore>> open_or_create_v2(io::FileSystem& files, const
   return store;
 }
 
+// Unlike opening the store, this does not wait for a stand-in.
+Result<void> check_not_busy(io::FileSystem& files, const std::string& path) {
+  const auto owner = Ownership::take(files, path);
+  if (!owner && owner.error().kind == RefusalKind::ownership_busy) {
+    return std::unexpected(to_error(owner.error()));
+  }
+  return {};
+}
+
+Result<std::unique_ptr<JobStore>> open_as_permanent(io::FileSystem& files, const std::string& path,
+                                                    const model::JobService& service,
+                                                    const JobStoreOptions& options, bool creates,
+                                                    ServerSignals& signals) {
+  const auto open = [&]() -> Result<std::unique_ptr<JobStore>> {
+    VARVE_TRY(check_not_busy(files, path));
+    return creates ? open_or_create_v2(files, path, service, options)
+                   : JobStore::open(files, path, options);
+  };
+  // A `job add` may hold the lock for a moment, and the previous server until its jobs have ended.
+  LockWait wait(files, path, k_draining_signal, std::chrono::days(1));
+  const auto report_at = std::chrono::steady_clock::now() + k_unreported_wait;
+  // The signals are renewed, because the other owner may have replaced the directory by a salvage.
+  for (bool is_reported = false;; signals = ServerSignals(files, path, service.rank)) {
+    auto store = open();
+    if (store || store.error().reason != reasons::k_store_busy || service.stop({}) ||
+        !wait.again()) {
+      return store;
+    }
+    if (std::chrono::steady_clock::now() >= report_at && !std::exchange(is_reported, true)) {
+      service.log(std::string("this server waits until ") +
+                  (signals.sees_stand_in()
+                       ? "a stand-in (`varve job serve --temporary stand-in`) has left the store"
+                       : "the previous server has finished its running jobs") +
+                  "; if that process is paused, resume or kill it");
+    }
+  }
+}
+
 // Null if a temporary server is not needed after all.
 Result<std::unique_ptr<JobStore>> take_store_over(io::FileSystem& files, const std::string& path,
                                                   const model::JobService& service,
@@ -53,19 +94,10 @@ Result<std::unique_ptr<JobStore>> take_store_over(io::FileSystem& files, const s
   if (service.rank == ServerRank::stand_in) {
     return open_as_stand_in(files, path, service, options, signals);
   }
-  // A `job add` may hold the lock for a moment, and the previous server until its jobs have ended.
-  LockWait wait(files, path, k_draining_signal, std::chrono::days(1));
-  // The signals are renewed, because the other owner may have replaced the directory by a salvage.
+  if (service.rank == ServerRank::permanent) {
+    return open_as_permanent(files, path, service, options, creates, signals);
+  }
   for (;; signals = ServerSignals(files, path, service.rank)) {
-    if (service.rank == ServerRank::permanent) {
-      auto store = creates ? open_or_create_v2(files, path, service, options)
-                           : JobStore::open(files, path, options);
-      if (store || store.error().reason != reasons::k_store_busy || service.stop({}) ||
-          !wait.again()) {
-        return store;
-      }
-      continue;
-    }
     if (!signals.must_yield()) {
       signals.announce_exit();  // so that a permanent server waits for this one
       auto store = open_or_create_v2(files, path, service, options);
@@ -156,11 +188,14 @@ Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
   for (bool is_announced = false;; std::this_thread::sleep_for(k_job_poll_interval)) {
     VARVE_ASSIGN(const ListenerStatistics now, report_status(jobs, service, presence, true));
     const bool relies_on_stand_in = !service.drain && has_left_note && signals.has_server_note();
-    const std::uint64_t awaited = now.open_runs - (relies_on_stand_in ? now.runs_with_stand_in : 0);
+    const std::uint64_t handed_over = signals.is_outranked() ? now.leased_runs
+                                      : relies_on_stand_in   ? now.runs_with_stand_in
+                                                             : 0;
+    const std::uint64_t awaited = now.open_runs - handed_over;
     if (awaited == 0) {
       if (now.open_runs != 0) {
         service.log("the workers keep " + model::count_of(now.open_runs, "running job") +
-                    " for the next server or a stand-in");
+                    " for the next server");
       }
       if (now.overdue_runs != 0) {
         service.log(
@@ -186,7 +221,7 @@ Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
   }
 }
 
-// `socket_group` is for a stand-in.
+// `socket_group` is from the note of a permanent server.
 Result<void> run_server(io::FileSystem& files, const std::string& path,
                         const model::JobService& service, const WriteRequest& request,
                         std::optional<std::uint32_t> socket_group) {
@@ -258,17 +293,34 @@ Result<void> run_server(io::FileSystem& files, const std::string& path,
 
 Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
                         const model::JobService& service, const WriteRequest& request) {
-  if (service.rank != ServerRank::stand_in) {
+  if (service.rank == ServerRank::permanent) {
     return run_server(files, path, service, request, std::nullopt);
   }
-  VARVE_ASSIGN(ServerNote note, note_for_stand_in(files, path));
+  // The permanent server may yet change its note.
+  while (service.rank == ServerRank::for_worker &&
+         ServerSignals(files, path, service.rank).is_outranked()) {
+    if (service.stop(k_standby_interval)) {
+      return {};
+    }
+  }
+  const auto note = note_for_temporary_server(files, path);
+  if (!note) {
+    return service.rank == ServerRank::stand_in
+               ? std::unexpected(note.error())
+               : run_server(files, path, service, request, std::nullopt);
+  }
   model::JobService noted_service = service;
-  noted_service.socket_mode = note.socket_group ? 0660 : 0600;
-  noted_service.crash_counts_as_attempt = note.crash_counts_as_attempt;
-  noted_service.schedule_timeout_ms = note.schedule_timeout_ms;
+  noted_service.socket_mode = note->socket_group ? 0660 : 0600;
+  noted_service.crash_counts_as_attempt = note->crash_counts_as_attempt;
+  noted_service.schedule_timeout_ms = note->schedule_timeout_ms;
   WriteRequest noted_request = request;
-  noted_request.options = std::move(note.options);
-  return run_server(files, path, noted_service, noted_request, note.socket_group);
+  if (service.rank == ServerRank::stand_in) {
+    noted_request.options.clear();  // it applies no retention
+  }
+  for (const auto& [name, value] : note->options) {
+    noted_request.options[name] = value;
+  }
+  return run_server(files, path, noted_service, noted_request, note->socket_group);
 }
 
 }  // namespace varve::tay

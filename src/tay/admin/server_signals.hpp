@@ -30,6 +30,13 @@ class ServerSignals {
   void announce_exit() const { locks_.hold(k_draining_signal); }
   // Whether any other such object has the same rank.
   bool has_rival() const { return is_held(own_signal()); }
+  bool sees_stand_in() const { return is_held(k_stand_in_signal); }
+  // Whether a server of a later rank has started.
+  bool is_outranked() const {
+    const std::uint64_t lowest =
+        rank_ == ServerRank::stand_in ? k_producer_server_signal : own_signal() + 1;
+    return locks_.held_elsewhere(lowest, k_permanent_server_signal + 1);
+  }
   bool has_server_note() const { return root_ && (*root_)->identity_of(k_server_note_name); }
   // Whether a temporary server is to leave: for one of a later rank, because its store is gone, or
   // as a stand-in for the reasons in stand_in.hpp.
@@ -42,11 +49,8 @@ class ServerSignals {
     if (!own || !named || !own->same_object(*named)) {
       return true;
     }
-    if (rank_ != ServerRank::stand_in) {
-      return locks_.held_elsewhere(own_signal() + 1, k_permanent_server_signal + 1);
-    }
-    return locks_.held_elsewhere(k_producer_server_signal, k_permanent_server_signal + 1) ||
-           is_held(k_store_wanted_signal) || !has_server_note();
+    return is_outranked() || (rank_ == ServerRank::stand_in &&
+                              (is_held(k_store_wanted_signal) || !has_server_note()));
   }
 
  private:

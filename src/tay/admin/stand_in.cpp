@@ -36,7 +36,7 @@ Result<void> leave_server_note(io::FileSystem& files, const std::string& path,
                             service.schedule_timeout_ms, options});
 }
 
-Result<ServerNote> note_for_stand_in(io::FileSystem& files, const std::string& path) {
+Result<ServerNote> note_for_temporary_server(io::FileSystem& files, const std::string& path) {
   VARVE_ASSIGN(const auto root, files.open_directory(path));
   VARVE_ASSIGN(const std::string token, store_token(*root));
   if (struct stat lock{};

@@ -23,8 +23,9 @@ Result<void> leave_server_note(io::FileSystem& files, const std::string& path,
                                const model::JobService& service, const OptionMap& options,
                                const std::string& socket_path);
 
-// Step 1. The note has no `socket_group` if this process cannot give a file to that group.
-Result<ServerNote> note_for_stand_in(io::FileSystem& files, const std::string& path);
+// Step 1; the other temporary servers obey such a note too. It has no `socket_group` if this
+// process cannot give a file to that group.
+Result<ServerNote> note_for_temporary_server(io::FileSystem& files, const std::string& path);
 
 // Steps 2 and 3. Null if the stand-in is not needed after all. `signals` must be this process's
 // only ones.

@@ -264,6 +264,9 @@ Result<std::string> JobStore::listen(const ListenOptions& options) {
     VARVE_TRY(listener->open());
     std::string path = listener->path();
     VARVE_TRY(listener->start());
+    if (store.has_system_environment) {  // a test moves its clock in steps
+      store.engine.notice_absences();
+    }
     store.listener = std::move(listener);
     return path;
   });

@@ -36,6 +36,11 @@ std::expected<Ownership, Refusal> take_from_stand_in(io::FileSystem& files,
     std::this_thread::sleep_for(k_stand_in_exit_poll);
     owner = Ownership::take(files, path);
   }
+  if (is_busy() && std::chrono::steady_clock::now() >= until) {
+    owner.error().message =
+        "a stand-in (`varve job serve --temporary stand-in`) has not left the store; if that "
+        "process is paused, resume or kill it";
+  }
   return owner;
 }
 

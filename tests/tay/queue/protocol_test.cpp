@@ -96,7 +96,7 @@ class ProtocolTest : public ::testing::Test {
   }
   JobState state_after(std::int64_t ms) {
     environment.advance_ns(ms * 1'000'000);
-    worker.heard_at_ms = engine->elapsed_ms();
+    worker.heard_at_ms = engine->attended_ms();
     protocol->dispatch(std::array{&worker});
     engine->writer().commit().value();
     return engine->job(0).state;
@@ -237,6 +237,27 @@ TEST_F(ProtocolTest, NoTimedLeaseRunsOutUnderAStandIn) {
   restart();
   EXPECT_EQ(state_after(k_lease_ms - 1), JobState::executing);
   EXPECT_EQ(state_after(k_lease_probe_interval_ms), JobState::retryable);
+}
+
+TEST_F(ProtocolTest, TheServersOwnAbsenceEndsNoLeaseAndFreezesNoWorker) {
+  add(1, 1);
+  connect(k_lease_ms, greeting().set("heartbeats", true));
+  take_jobs();
+  start_run();
+  for (const bool is_inherited : {false, true}) {
+    if (is_inherited) {
+      restart();
+    }
+    engine->notice_absences();
+    environment.advance_ns(k_day_ms * 1'000'000);
+    protocol->dispatch(std::array{&worker});
+    EXPECT_EQ(protocol->statistics().frozen_workers, 0U);
+    EXPECT_EQ(engine->job(0).state, JobState::executing);
+  }
+  for (std::int64_t ms = 1000; ms < k_lease_ms; ms += 1000) {
+    ASSERT_EQ(state_after(1000), JobState::executing);
+  }
+  EXPECT_EQ(state_after(1000), JobState::retryable);
 }
 
 TEST_F(ProtocolTest, OnlyARunUnderALocalLeaseCanRelyOnAStandIn) {

@@ -51,7 +51,7 @@ RunOwner noted_owner(std::uint64_t lease, std::uint64_t number, std::uint64_t fl
 void JobEngine::load_leases() {
   std::ignore = errors_.load(&jobs_);  // reported when an error is to be stored
   longest_lease_ms_ = errors_.find_note<LongestLeaseNote>({}).value_or(LongestLeaseNote()).lease_ms;
-  timed_leases_end_ms_ = longest_lease_ms_ == 0 ? 0 : elapsed_ms() + longest_lease_ms_;
+  timed_leases_end_ms_ = longest_lease_ms_ == 0 ? 0 : attended_ms() + longest_lease_ms_;
   expects_local_leases_ = lease_probe_(1, k_local_leases_end);
   for (const Id& id : errors_.keys_of(NoteType::function_owner)) {
     const auto noted = errors_.find_note<FunctionOwnerNote>(id);
@@ -110,7 +110,7 @@ bool JobEngine::may_return(const RunOwner& owner) {
   if (owner.is_local) {
     return is_lease_held(owner.lease);
   }
-  if (elapsed_ms() < timed_leases_end_ms_) {
+  if (attended_ms() < timed_leases_end_ms_) {
     return true;
   }
   if (owner.lease != 0) {
@@ -161,10 +161,10 @@ void JobEngine::note_resumption(std::uint64_t lease) {
 }
 
 Result<void> JobEngine::end_abandoned_runs() {
-  if (!runs_.has_inheritance() || elapsed_ms() < check_owners_at_ms_) {
+  if (!runs_.has_inheritance() || attended_ms() < check_owners_at_ms_) {
     return {};
   }
-  const std::uint64_t now = elapsed_ms();
+  const std::uint64_t now = attended_ms();
   // Thousands of async jobs may share one lease.
   std::map<std::uint64_t, bool> gone;
   const auto is_gone = [&](const RunOwner& owner) {

@@ -17,6 +17,10 @@ namespace {
 
 // Waiting bytes after which a long run of events is written before it goes on.
 constexpr std::size_t k_settle_bytes = std::size_t{8} << 20;
+// A gap between two readings of the clock that is an absence, and the part of it that still counts,
+// so that a dead worker's lease also ends on a server whose every round takes that long.
+constexpr std::uint64_t k_min_absence_ms = 2000;
+constexpr std::uint64_t k_counted_absence_ms = 500;
 
 std::unexpected<Error> illegal(const Event& event, const Job* job) {
   const auto type = static_cast<std::uint8_t>(event.type);
@@ -152,9 +156,18 @@ std::uint64_t JobEngine::now_ms() const { return wall_clock_ms(*writer_.options(
 std::uint64_t JobEngine::elapsed_ms() {
   const auto now =
       static_cast<std::uint64_t>(writer_.options().environment->monotonic_ns()) / 1'000'000;
-  elapsed_ms_ += now - std::min(now, last_clock_ms_);
+  const std::uint64_t step = now - std::min(now, last_clock_ms_);
+  if (notices_absences_ && step >= k_min_absence_ms) {
+    absent_ms_ += step - k_counted_absence_ms;
+  }
+  elapsed_ms_ += step;
   last_clock_ms_ = now;
   return elapsed_ms_;
+}
+
+std::uint64_t JobEngine::attended_ms() {
+  const std::uint64_t elapsed = elapsed_ms();  // which may add to `absent_ms_`
+  return elapsed - absent_ms_;
 }
 
 // An unbiased integer in [0, most].
@@ -379,7 +392,7 @@ std::optional<std::uint64_t> JobEngine::idle_ms() {
     idle = sooner(idle, until(start_deadlines_.begin()->first, now_ms()));
   }
   if (runs_.has_inheritance()) {
-    idle = sooner(idle, until(check_owners_at_ms_, elapsed_ms()));
+    idle = sooner(idle, until(check_owners_at_ms_, attended_ms()));
   }
   const auto deadline = runs_.first_deadline();
   return deadline ? sooner(idle, until(deadline->at_ms, elapsed_ms())) : idle;

@@ -236,6 +236,14 @@ class JobEngine {
   std::optional<std::uint64_t> idle_ms();
   // Milliseconds of a clock that cannot be set.
   std::uint64_t elapsed_ms();
+  // The same without the times in which this process could hear no worker, as while it was paused
+  // or its disk hung. Leases and the silence of workers are measured by it.
+  std::uint64_t attended_ms();
+  // Promises that a clock is read at least once a second. Until then no absence can be noticed.
+  void notice_absences() {
+    elapsed_ms();
+    notices_absences_ = true;
+  }
 
   // From now on a change for which the disk has no space is refused without a trace, instead of
   // failing its commit. `free_space` may compact the store, and returns whether it did; it is empty
@@ -409,6 +417,8 @@ class JobEngine {
   std::uint64_t longest_lease_ms_ = 0;  // as stored
   std::uint64_t elapsed_ms_ = 0;
   std::uint64_t last_clock_ms_ = 0;
+  std::uint64_t absent_ms_ = 0;  // of `elapsed_ms_`
+  bool notices_absences_ = false;
 };
 
 // For opening a store in order to work on it, which a backlog above a budget must not prevent.

@@ -70,7 +70,7 @@ void JobProtocol::watch_runs(JobPeer& peer) {
     }
     // A worker that has stopped reading must not get, and fail, one job after another.
     const bool responds = run.started || peer.heard_at_ms > run.overdue_at_ms;
-    const std::uint64_t silence_ms = engine_.elapsed_ms() - run.overdue_at_ms;
+    const std::uint64_t silence_ms = engine_.attended_ms() - run.overdue_at_ms;
     if (run.state == RunState::overdue && responds && !peer.is_varve &&
         silence_ms >= options_.report_grace_ms) {
       set_state(peer, run, RunState::silent);
@@ -286,7 +286,7 @@ void JobProtocol::count_runs(std::span<JobPeer* const> peers) {
   ListenerStatistics& out = statistics_;
   ++out.rounds;
   out.connections = peers.size();
-  out.workers = out.slots = out.overdue_runs = out.runs_with_stand_in = 0;
+  out.workers = out.slots = out.overdue_runs = out.leased_runs = out.runs_with_stand_in = 0;
   out.open_runs = unrecorded_.size();
   // The death of a local worker shows a moment after its connection has closed. A temporary server
   // must not end before it has counted that crash.
@@ -301,6 +301,7 @@ void JobProtocol::count_runs(std::span<JobPeer* const> peers) {
       if (const Job* const job = engine_.jobs().find(run.job);
           job != nullptr && !is_terminal(job->state)) {
         ++out.open_runs;
+        out.leased_runs += peer->lease ? 1 : 0;
         out.runs_with_stand_in += has_stand_in ? 1 : 0;
       }
       out.overdue_runs += run.state != RunState::current || (run.stuck && !run.started) ? 1 : 0;

@@ -68,7 +68,7 @@ Result<void> JobProtocol::grant_lease(Request& request) {
     notes_.push_back("a lease was not stored, so a restart of the server may repeat its jobs: " +
                      stored.error().text());
   }
-  give_lease(peer, {id, duration_ms, engine_.elapsed_ms() + duration_ms});
+  give_lease(peer, {id, duration_ms, engine_.attended_ms() + duration_ms});
   return {};
 }
 
@@ -132,7 +132,7 @@ void JobProtocol::revoke_lease(JobPeer& peer) {
 
 std::optional<std::uint64_t> JobProtocol::watch_leases() {
   std::optional<std::uint64_t> wait_ms;
-  const std::uint64_t now = engine_.elapsed_ms();
+  const std::uint64_t now = engine_.attended_ms();
   for (auto next = leases_.begin(); next != leases_.end();) {
     JobPeer& peer = *(next++)->second;
     JobPeer::Lease& lease = *peer.lease;
@@ -266,7 +266,7 @@ Result<Json> JobProtocol::resume(Request& request) {
 Result<Json> JobProtocol::renew(Request& request) {
   VARVE_TRY(require_lease(request.peer, request.in));
   if (request.peer.has_timed_lease()) {
-    request.peer.lease->ends_at_ms = engine_.elapsed_ms() + request.peer.lease->duration_ms;
+    request.peer.lease->ends_at_ms = engine_.attended_ms() + request.peer.lease->duration_ms;
   }
   return Json::object();
 }

@@ -125,8 +125,8 @@ struct JobPeer {
   bool wants_lease_lock = false;  // the caller passes it with the next output; see local_leases.hpp
   // Its lease has ended or moved. The caller reads no further frame, and closes the connection.
   bool is_evicted = false;
-  // These, and the times of runs and leases, are of JobEngine::elapsed_ms().
-  std::uint64_t paused_until_ms = 0;
+  std::uint64_t paused_until_ms = 0;  // of JobEngine::elapsed_ms(), as is a run's `sent_at_ms`
+  // Of JobEngine::attended_ms(), as are a run's `overdue_at_ms` and the end of a lease.
   std::uint64_t heard_at_ms = 0;
 
   // How a job's attempts name their worker.
@@ -324,7 +324,7 @@ class JobProtocol {
   std::uint64_t worker_count_ = 0;
   std::map<JobId, Progress> progress_;  // at most one for each run of a peer
   std::uint64_t find_waits_at_ms_ = 0;
-  std::uint64_t started_at_ms_ = engine_.elapsed_ms();
+  std::uint64_t started_at_ms_ = engine_.attended_ms();
   std::map<JobId, RunFacts> runs_;        // one for each run of a peer
   std::map<JobId, std::uint64_t> stops_;  // with the time until which workers hear of each
   std::vector<std::string> notes_;

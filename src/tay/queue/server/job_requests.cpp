@@ -116,7 +116,7 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
   const auto route = std::ranges::find(k_routes, message.type, &Route::request);
   Request request{peer, message, MapFields(message.value)};
   if (message.type != "renew") {  // which a supervisor also sends for a frozen process
-    peer.heard_at_ms = engine_.elapsed_ms();
+    peer.heard_at_ms = engine_.attended_ms();
   }
   Result<Json> reply;
   if (route == k_routes.end()) {

@@ -186,7 +186,7 @@ void JobProtocol::set_state(JobPeer& peer, JobPeer::Run& run, RunState state) {
     quarantine_.end(peer.process, run.job);
   }
   if (state == RunState::overdue) {
-    run.overdue_at_ms = engine_.elapsed_ms();
+    run.overdue_at_ms = engine_.attended_ms();
     engine_.note_function(run.job, peer.as_owner());
   }
   if (state == RunState::silent && peer.alone == run.job) {

@@ -27,7 +27,7 @@ bool would_accept(const JobPeer& peer, std::string_view task, std::string_view q
 }  // namespace
 
 bool JobProtocol::is_frozen(const JobPeer& peer) {
-  return peer.sends_heartbeats && engine_.elapsed_ms() - peer.heard_at_ms >= k_frozen_after_ms;
+  return peer.sends_heartbeats && engine_.attended_ms() - peer.heard_at_ms >= k_frozen_after_ms;
 }
 
 // Workers that take offers may be too busy to answer, so only a refusal counts against them.
@@ -48,7 +48,7 @@ void JobProtocol::find_unclaimed(std::span<JobPeer* const> peers) {
 }
 
 void JobProtocol::find_unserved(std::span<JobPeer* const> peers) {
-  const std::uint64_t now = engine_.elapsed_ms();
+  const std::uint64_t now = engine_.attended_ms();
   JobDemand any_job;
   any_job.all_tasks = true;
   const auto before = std::exchange(unserved_, {});
@@ -94,13 +94,13 @@ void JobProtocol::find_frozen(std::span<JobPeer* const> peers) {
   std::set<std::string> frozen;
   for (const JobPeer* peer : peers) {
     if (is_frozen(*peer) && !peer->has_left() &&
-        engine_.elapsed_ms() - peer->heard_at_ms >= k_report_after_ms) {
+        engine_.attended_ms() - peer->heard_at_ms >= k_report_after_ms) {
       frozen.insert(peer->process);
     }
   }
   // A worker that is paused across a restart has no connection, and nothing else ends its runs.
   for (const auto& [job, owner] : engine_.inherited_runs()) {
-    if (owner.is_local && engine_.elapsed_ms() - started_at_ms_ >= k_report_after_ms) {
+    if (owner.is_local && engine_.attended_ms() - started_at_ms_ >= k_report_after_ms) {
       frozen.insert(std::to_string(owner.process_id));
     }
   }

@@ -147,7 +147,7 @@ class StandInServer(Served):
 
     def test_a_workers_server_obeys_the_note_and_hands_a_leased_run_to_the_permanent_one(self):
         self.directory.chmod(0o710)
-        self.restart("--backlog-bytes", "1", "--socket-mode", "660")
+        self.restart("--backlog-bytes", "800", "--socket-mode", "660")
         admitted = json.loads(self.note.read_text())["socket_group"] is not None
         self.stop()
         temporary = self.serve("--temporary", "worker", "--drain", "1h", stdin=subprocess.PIPE)

@@ -47,6 +47,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       if (state_ != State::following) {
         return std::unexpected(reason_);
       }
+      fetched_rows_.reset();
       return run_.feed.decode(log, std::bind_front(&DatabaseFeed::take, this));
     };
     const auto followed = store::follow(run_.format, files, request, *this, *this);
@@ -93,7 +94,13 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   // The feed has every collection, so a resync stays open while it restates records of other ones.
   Result<void> take(const model::Change& change, const store::FeedRow& row) {
     using Kind = model::Change::Kind;
-    missed_.see(change, row);
+    VARVE_ASSIGN(const bool was_read, has_returned(change, row));
+    if (was_read) {
+      return {};
+    }
+    if (!is_before_own_time_ || change.witnessed_at >= missed_.read_us()) {
+      missed_.see(change, row);
+    }
     const bool is_repeat = has_had(change, row);
     if (is_repeat && may_be_unchecked(change, row)) {
       repeated_.add(change, row);
@@ -116,6 +123,20 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       }
     }
     return {};
+  }
+
+  // An archive that ended before the database's time may regain those events, as from a server that
+  // was restored. They would undo later changes, and bring back rows that were deleted.
+  Result<bool> has_returned(const model::Change& change, const store::FeedRow& row) {
+    if (!is_before_own_time_ || !missed_.has_read(change, row)) {
+      is_before_own_time_ = is_before_own_time_ && change.witnessed_at <= missed_.read_us();
+      return false;
+    }
+    // The corrections of a fetch have the time of the archive's last row.
+    if (!fetched_rows_) {
+      VARVE_ASSIGN(fetched_rows_, keeper_.fetched_rows());
+    }
+    return !fetched_rows_->includes(change.seq);
   }
 
   // True for a fetched record whose row the application may have deleted since. The writer decides
@@ -294,6 +315,9 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   Error reason_;  // why it left the state `following`
   model::Cursor stored_;
   model::Cursor reached_;  // after `pending_` and the news of the gaps
+  bool is_before_own_time_ = stored_.time_us && stored_.time_us < missed_.read_us() &&
+                             missed_.read_us() == session_.gaps.ahead_until_us();
+  std::optional<FetchedRows> fetched_rows_;  // for the current batch
   PendingChanges pending_;
   PendingChanges repeated_;  // fetched records whose stored rows may be unchecked
   // When each last restated a record.

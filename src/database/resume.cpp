@@ -8,11 +8,13 @@
 //
 // If no row precedes that place, or if the rows after the cursor have expired, the database has
 // missed the time up to there. The feed finds the listed gaps after it. No row of the database is
-// changed.
+// changed. In the third case, the events that it has read may still arrive, and the feed skips
+// them.
 #include <algorithm>
 #include <optional>
 #include <utility>
 
+#include "base/json_writer.hpp"
 #include "database/gaps/descriptions.hpp"
 #include "database/session.hpp"
 #include "engine/function_sink.hpp"
@@ -26,18 +28,31 @@ class Resumption {
   Resumption(DatabaseSession& session, MissedTimes& missed, StoreView& log, model::LogExtent extent)
       : session_(session), missed_(missed), log_(log), extent_(std::move(extent)) {}
 
-  // `export --follow` of release 0.9 and earlier could not close the gaps that it passed.
-  Result<void> take_over_gaps() {
+  // `export --follow` of release 0.9 and earlier could not close the gaps that it passed. It
+  // has had the archive's rows up to the cursor, including those of a refetch.
+  Result<void> take_over_gaps(const model::Cursor& cursor) {
+    Predicate rows;
     VARVE_ASSIGN(const auto gaps, model::list_gaps(log_));
     for (const model::LogGap& gap : gaps) {
       if (session_.gaps.state_of(gap) == GapState::missed) {
         VARVE_ASSIGN(const model::GapPlace at, model::place_gap(gap, format_, log_));
         if (at.since_us) {
           missed_.add(*at.since_us, at.until_us, describe_listed_gap(gap));
+          rows.since_us = std::min(rows.since_us.value_or(INT64_MAX), *at.since_us);
         }
       }
     }
-    return {};
+    if (!rows.since_us) {
+      return {};
+    }
+    rows.seq_last = cursor.last.value_or(0);
+    model::Snapshot snapshot;
+    FindingList ignored(0);  // a record that damage hides may return, like one that was missed
+    const auto see = [&](const model::Change& change, const store::FeedRow& row) -> Result<void> {
+      missed_.exclude(change, row);
+      return {};
+    };
+    return session_.run.feed.replay(snapshot, std::move(rows), see, ignored);
   }
 
   Result<std::optional<model::Cursor>> place(const model::Cursor& cursor) {
@@ -173,6 +188,11 @@ class Resumption {
     const bool has_expired_rows =
         cursor.last && extent_.first != 0 && *cursor.last < extent_.first - 1;
     if (before && !has_expired_rows) {
+      if (before->time_us < read_us && next.time_us != read_us) {
+        std::string text = "the archive lacks the last event that the database has read, from ";
+        base::append_rfc3339(text, read_us);
+        session_.run.observer.warn(text + "; the tables keep the changes up to that time");
+      }
       return before;
     }
     std::optional<std::int64_t> until_us = next.time_us;
@@ -240,10 +260,10 @@ Result<bool> resume(DatabaseSession& session, std::optional<model::Cursor>& curs
   VARVE_ASSIGN(const auto log, session.run.feed.view(snapshot));
   VARVE_ASSIGN(model::LogExtent extent, model::read_extent(*log));
   Resumption resumption(session, missed, *log, std::move(extent));
-  if (is_first_run) {
-    VARVE_TRY(resumption.take_over_gaps());
-  }
   VARVE_ASSIGN(cursor, resumption.place(*cursor));
+  if (cursor && is_first_run) {
+    VARVE_TRY(resumption.take_over_gaps(*cursor));
+  }
   return cursor.has_value();
 }
 

@@ -301,7 +301,8 @@ class DatabaseSetUp final : private FindingSink {
     if (load_.has_other_filters && !run_.must_reconcile) {
       return exports::usage_error(
           base::format("the tables were filled with other filters ({:.200}); repeat "
-                       "those, or run this command once with --reconcile",
+                       "those, or run this command once with --reconcile, which brings back the "
+                       "rows that you have deleted",
                        earlier.front().empty() ? "none" : earlier.front()));
     }
     reached_ = *place_;

@@ -64,9 +64,13 @@ Result<void> combine_accounts(ArchiveOrigin origin, const AskedSettings& asked,
   const bool has_stored = origin == ArchiveOrigin::noted || origin == ArchiveOrigin::taken_over;
   // The database would get every account, and its own guard does not know of the file.
   if (has_stored && settings.lists_accounts && !asked.lists_accounts && !asked.all_accounts) {
+    // --did also filters the tables, which a recorder's has never done.
+    const char* const list = origin == ArchiveOrigin::taken_over ? "a --did-file that lists them"
+                                                                 : "its --did-file or --did";
     return fail(ErrorCode::invalid_argument, "all-accounts",
-                "the archive has recorded only some accounts so far; pass its --did-file or --did, "
-                "or --all-accounts to record all from now on");
+                base::format("the archive has recorded only some accounts so far; pass {}, or "
+                             "--all-accounts to record all from now on",
+                             list));
   }
   if (has_stored && asked.lists_accounts && !settings.lists_accounts && !asked.narrows) {
     if (asked.database_lists_accounts) {

@@ -224,6 +224,22 @@ TEST_F(KeptDatabase, ARetryCostsTheSameHoweverManyRecordsWait) {
   EXPECT_LT(costs[1] - costs[0], 150'000);  // the lists have over 1.5 MB
 }
 
+TEST_F(KeptDatabase, TakesNoRecordAgainThatARefetchHadBroughtBeforeItHadAKeeper) {
+  append({{1, 10, "a"}});
+  append({{2, 20, "b"}, {3, 30, "c"}});
+  append({{4, 40, "d"}, {5, 40, "b", k_fetched, 20}});
+  lose_segment(1);
+  list_gap(R"({"first":2,"last":3})");
+  EXPECT_EQ(keys(), "abd");
+  sql("drop table varve_missed");
+  sql("drop table varve_reached");
+  sql("update varve_gap_bounds set state = 'missed'");
+  sql("delete from posts where uri like '%/b'");
+  EXPECT_EQ(keys(), "ad");
+  append({{6, 40, "b", k_fetched, 20}, {7, 40, "c", k_fetched, 30}});
+  EXPECT_EQ(keys(), "acd");
+}
+
 TEST_F(KeptDatabase, TakesOnlyWhatALostArchiveHasMissedAndThenClosesTheGap) {
   append({{1, 10, "a"}, {2, 20, "b"}, {3, 20, "c"}});
   EXPECT_EQ(keys(), "abc");

@@ -156,6 +156,37 @@ class AnyRepair(Feeding):
         self.assertRegex(said, "(?s)will remove 1 row.* posts, add 1 and change 1.*deleted 1 row")
         self.catch_up(*SAFELY, "--trust-archive", code=64)
 
+    def restore_before_changes(self):
+        """Returns the events that only the database has read."""
+        self.append(commit(0, 0), commit(0, 1, text="old"))
+        self.catch_up()
+        self.back_up()
+        lost = [commit(0, 2), commit(0, 3), commit(0, 3, kind="delete"),
+                commit(0, 0, kind="delete"), commit(0, 1, text="new")]
+        self.append(*lost)
+        self.catch_up()
+        self.restore()
+        return lost
+
+    def test_a_reconcile_keeps_the_changes_that_a_restore_has_lost_without_a_gap(self):
+        self.restore_before_changes()
+        self.append(commit(1, 0) | {"witnessed_at": START + 10**11})
+        self.assertIn("lacks the last event that the database has read", self.catch_up())
+        self.assertIn("keeps its earlier rows", self.catch_up("--reconcile"))
+        self.expect_model()
+
+    def test_events_that_return_to_a_restored_archive_are_not_applied_again(self):
+        lost = self.restore_before_changes()
+        self.db.run(f"delete from posts where uri = '{uri(0, 2)}'")
+        kept = self.posts()
+        for events, more in ([], []), (lost[:2], []), ([], ["--reconcile"]), (lost[2:], []):
+            with self.serving(*events):
+                self.catch_up(*more)
+            self.assertEqual(self.posts(), kept)
+        with self.serving(commit(1, 0)):
+            self.catch_up()
+        self.assertEqual(self.posts(), [*kept, (uri(1, 0), None)])
+
     def test_a_salvages_gap_is_judged_by_its_bounds(self):
         for key in range(3):
             self.append(commit(0, key), commit(0, key - 1, kind="delete"), seal=True)

@@ -67,6 +67,14 @@ class AnyDatabase:
         self.assertEqual(self.posts(), [("a", 7), ("edited", 7), ("e", None), ("f", None)])
         self.assertIn("records 7 to 8 are", self.gaps())
 
+    def test_the_fetch_of_the_exporters_gap_brings_back_no_row_that_it_had(self):
+        self.load("exporter")
+        self.db.run("delete from posts where text = 'e'")  # it has the time of the gap's end
+        varve("seal", self.copy)
+        self.url = self.serve(self.copy).url
+        self.feed("--table", "posts", "--from", 1, archive=self.directory / "own")
+        self.assertEqual(self.posts(), [("a", 7), ("c", 7)])
+
     def load_lexicons_database(self):
         """Returns the options of a feed that keeps both of its tables."""
         self.load("lexicon")

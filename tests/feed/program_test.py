@@ -273,6 +273,13 @@ class Feed(RecordTest):
         self.assertEqual(len(list(self.copy.glob("varve-index/*"))), 2)
         self.assertIn('"k20"', varve("cat", self.copy, "--collection", LIKE).stdout)
 
+    def test_it_asks_for_a_file_of_the_accounts_that_a_recorder_has_listed(self):
+        varve("record", self.url, self.copy, "--from", 1, "--limit", 3, "--did", self.truth.did)
+        options = ["--table", "posts", "--archive", self.copy, "--keep", "all"]
+        self.assertIn("pass a --did-file that lists them", self.catch_up(*options, code=64))
+        (self.directory / "accounts").write_text(self.truth.did)
+        self.catch_up(*options, "--did-file", self.directory / "accounts")
+
     def test_a_file_that_is_no_database_has_a_remedy(self):
         self.database.write_text("oops" * 1000)
         self.assertRegex(self.catch_up("--table", "posts", code=73),

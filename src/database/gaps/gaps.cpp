@@ -106,14 +106,20 @@ void KnownGaps::note_corrections_since(std::int64_t time_us) {
   }
 }
 
-std::optional<std::int64_t> KnownGaps::ahead_until_us() const {
-  std::optional<std::int64_t> until_us;
+std::vector<std::int64_t> KnownGaps::times_ahead() const {
+  std::vector<std::int64_t> times_us;
   for (const auto& [key, entry] : entries_) {
-    if (entry.state == GapState::kept && !entry.bounds.first && !entry.bounds.since_us) {
-      until_us = std::max(until_us, entry.bounds.until_us);
+    const model::Gap& mark = entry.bounds;
+    if (entry.state == GapState::kept && !mark.first && !mark.since_us && mark.until_us) {
+      times_us.push_back(*mark.until_us);
     }
   }
-  return until_us;
+  return times_us;
+}
+
+std::optional<std::int64_t> KnownGaps::ahead_until_us() const {
+  const std::vector<std::int64_t> times_us = times_ahead();
+  return times_us.empty() ? std::nullopt : std::optional(std::ranges::max(times_us));
 }
 
 void KnownGaps::note_ahead_until(std::int64_t time_us) {

@@ -32,6 +32,8 @@ class KnownGaps {
   // After a repair or a restore, the cursor can move back while the database keeps later changes,
   // or rows of an abandoned history. This is the time up to which it has read those.
   std::optional<std::int64_t> ahead_until_us() const;
+  // Each such time, for the archive may have regained the events of only some.
+  std::vector<std::int64_t> times_ahead() const;
   void note_ahead_until(std::int64_t time_us);
   // False if the description awaits GapLedger::write() already.
   bool list(const std::string& description) { return descriptions_.insert(description).second; }

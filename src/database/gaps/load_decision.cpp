@@ -26,11 +26,12 @@ class LoadDecider {
     }
     VARVE_TRY(miss_earlier_records());
     VARVE_TRY(choose_rows());
+    VARVE_TRY(find_read_seq());
     limits_.removes_absent_rows = facts_.trust != Trust::database;
     for (const model::LogGap& gap : load_.gaps) {
       VARVE_TRY(meet_gap(gap));
     }
-    guard_later_changes();
+    VARVE_TRY(guard_later_changes());
     VARVE_TRY(limit_new_columns());
     VARVE_TRY(note_passed_gaps());
     if (answer != Answer::continues && takes_all_) {
@@ -79,6 +80,25 @@ class LoadDecider {
     return {};
   }
 
+  // The seq before the first row that is later; UINT64_MAX if there is no such row.
+  Result<std::uint64_t> seq_at(std::int64_t time_us) const {
+    Predicate later;
+    later.since_us = std::min(time_us, INT64_MAX - 1) + 1;
+    VARVE_ASSIGN(const auto row, probe_.first_row(later));
+    return row && row->last ? std::max<std::uint64_t>(*row->last, 1) - 1 : UINT64_MAX;
+  }
+
+  // After its cursor has moved back, the database has also read the rows that have since returned.
+  Result<void> find_read_seq() {
+    read_seq_ = cursor_ ? cursor_->last.value_or(0) : UINT64_MAX;
+    const auto ahead_us = ledger_.ahead_until_us();
+    if (takes_all_ && cursor_ && ahead_us && cursor_->time_us < ahead_us) {
+      VARVE_ASSIGN(const std::uint64_t seq, seq_at(*ahead_us));
+      read_seq_ = std::max(read_seq_, std::min(seq, reached_.last.value_or(0)));
+    }
+    return {};
+  }
+
   Result<void> meet_gap(const model::LogGap& gap) {
     VARVE_ASSIGN(const model::GapPlace at, probe_.place(gap));
     VARVE_ASSIGN(const GapState state, judge(gap, at));
@@ -116,8 +136,7 @@ class LoadDecider {
 
   // The load must leave the rows up to this seq as they are, as far as the database has read them.
   void guard_up_to(std::uint64_t seq) {
-    const std::uint64_t read_seq = cursor_ ? cursor_->last.value_or(0) : UINT64_MAX;
-    limits_.guarded_seq = std::max(limits_.guarded_seq.value_or(0), std::min(seq, read_seq));
+    limits_.guarded_seq = std::max(limits_.guarded_seq.value_or(0), std::min(seq, read_seq_));
   }
 
   // Whether the log has events from within a source's gap, which stays listed when a recorder or a
@@ -149,16 +168,25 @@ class LoadDecider {
     return ledger_.state_of(gap) == GapState::missed ? GapState::missed : GapState::kept;
   }
 
-  // Protects what the database had read before its cursor moved back.
-  void guard_later_changes() {
-    const auto ahead_us = ledger_.ahead_until_us();
-    if (!ahead_us || facts_.trust == Trust::archive) {
-      return;
+  // Protects what the database had read before its cursor moved back. An archive without the last
+  // of those events may lack any of them, although it lists no gap.
+  Result<void> guard_later_changes() {
+    if (facts_.trust == Trust::archive) {
+      return {};
     }
-    limits_.removes_absent_rows = false;
-    if (reached_.time_us < ahead_us) {
-      guard_up_to(reached_.last.value_or(0));
+    for (const std::int64_t ahead_us : ledger_.times_ahead()) {
+      limits_.removes_absent_rows = false;
+      Predicate rows;
+      rows.until_us = std::min(ahead_us, INT64_MAX - 1) + 1;
+      VARVE_ASSIGN(const auto any_read, probe_.first_row(rows));
+      rows.since_us = ahead_us;
+      VARVE_ASSIGN(const auto last_read, probe_.first_row(rows));
+      if (any_read && !last_read) {
+        VARVE_ASSIGN(const std::uint64_t seq, seq_at(ahead_us));
+        guard_up_to(std::min(seq, reached_.last.value_or(0)));
+      }
     }
+    return {};
   }
 
   Result<void> limit_new_columns() {
@@ -207,6 +235,7 @@ class LoadDecider {
   KnownGaps& ledger_ = decider_.decision.ledger;
   LoadLimits& limits_ = decider_.decision.load;
   model::Cursor& reached_ = limits_.cursor;
+  std::uint64_t read_seq_ = 0;                 // the database has not read the archive's later rows
   std::int64_t read_gaps_end_us_ = INT64_MIN;  // of the gaps that begin within what it has read
   std::vector<PassedGap> passed_;
 };

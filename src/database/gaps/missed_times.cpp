@@ -21,6 +21,8 @@ constexpr std::int64_t k_open_end = INT64_MAX;
 // A commit has at most 200 operations. More records share a time only in a resync, which brings
 // back deleted rows anyway.
 constexpr std::size_t k_max_edge_records = 200;
+// About 10 MB in varve_missed. Any further record may return, like one that was missed.
+constexpr std::size_t k_max_excluded_records = 500'000;
 // A resync whose last row is this much older than a gap had ended.
 constexpr std::int64_t k_max_resync_pause_us = 60'000'000;
 // Keeps sums of times from overflowing.
@@ -34,6 +36,11 @@ std::uint64_t edge_hash(std::string_view key) { return base::xxh3_64(base::as_by
 
 std::uint64_t record_hash(const store::FeedRow& row) {
   return edge_hash(row.batch->columns[store::k_feed_uri].bytes(row.row));
+}
+
+// Another version of the record has another time.
+std::uint64_t version_hash(const store::FeedRow& row, std::int64_t time_us) {
+  return record_hash(row) ^ static_cast<std::uint64_t>(time_us);
 }
 
 // A fetch appends a record under the time of the archive's last row, and keeps its own beside it.
@@ -160,8 +167,31 @@ bool MissedTimes::admits(const model::Change& change, const store::FeedRow& row)
     const bool is_at_edge = time_us == entry.time.since_us || time_us == entry.time.until_us;
     return time_us + margin_us >= entry.time.since_us &&
            time_us - margin_us <= entry.time.until_us &&
+           !entry.records.contains(version_hash(row, time_us)) &&
            !(is_at_edge && entry.records.contains(record_hash(row)));
   });
+}
+
+void MissedTimes::exclude(const model::Change& change, const store::FeedRow& row) {
+  if (!change.is_put() || !row.batch) {
+    return;
+  }
+  const std::int64_t time_us =
+      event_time(change.indexed_at != 0 ? change.indexed_at : change.witnessed_at);
+  for (auto& [description, entry] : entries_) {
+    if (entry.time.since_us <= time_us && time_us <= entry.time.until_us &&
+        entry.records.size() < k_max_excluded_records) {
+      has_changed_ |= entry.records.insert(version_hash(row, time_us)).second;
+    }
+  }
+}
+
+bool MissedTimes::has_read(const model::Change& change, const store::FeedRow& row) const {
+  const std::int64_t time_us = event_time(change.witnessed_at);
+  const bool is_last_record = time_us == read_us_ && change.is_put() && row.batch &&
+                              last_records_.contains(record_hash(row));
+  return !is_fetched(change) && change.seq > options_.keeper->history_seq() &&
+         (time_us < read_us_ || is_last_record);
 }
 
 bool MissedTimes::interrupts_resync(std::string_view did) const {

@@ -5,7 +5,8 @@
 //   varve_reached   the time of the last event that the database has read
 //
 // Several events can share a time, so both also name the records that were read at their edges, and
-// the accounts whose resync a gap may have cut. Those are hashes.
+// the accounts whose resync a gap may have cut. A gap of `export --follow` also names the records
+// that a refetch had already brought. Those are hashes.
 #pragma once
 
 #include <cstdint>
@@ -42,6 +43,11 @@ class MissedTimes {
   void see(const model::Change& change, const store::FeedRow& row);
   // False for a fetched record that the database has had before, and may have dropped on purpose.
   bool admits(const model::Change& change, const store::FeedRow& row) const;
+  // The database has had this record, although its time may be open. No fetch brings it back.
+  void exclude(const model::Change& change, const store::FeedRow& row);
+  // Whether the database has read this event of the stream before. Only for a reader whose cursor
+  // is earlier than read_us().
+  bool has_read(const model::Change& change, const store::FeedRow& row) const;
   // Whether the rest of the account's resync may lie in an open gap.
   bool interrupts_resync(std::string_view did) const;
 

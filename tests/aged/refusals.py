@@ -102,7 +102,8 @@ OF_ADDRESSES = [
      "first operand|404|address", "they need an archive's server"),
 ]
 OF_LOCAL_PLACES = [
-    ("repair repair.restore *.repair", "*", "backup", (64,), "this is a backup", "a backup stays as it was made"),
+    ("repair repair.restore *.repair", "*", "backup", (64,), "this is a backup",
+     "a backup stays as it was made"),
     (CHANGES, "*", "read-only", (77,), "Read-only file system", "nothing can be written"),
     (f"{OWNERS} feed record", "*", "running", (75,), "another process", "a store has one writer"),
     ("feed record mirror", "*", "backup", (73,), "this is a backup", "they would hide the backup"),

@@ -82,7 +82,8 @@ class AccessLists(RepairTest):
                     self.damage(store, extents[1])
                     self.repair(store, "--backups", backups, expect=0)
                     self.assert_kept(store, listed)
-                    report = json.loads(self.varve("repair", store, "--restore", max(backups.iterdir()),
+                    newest = max(backups.iterdir())
+                    report = json.loads(self.varve("repair", store, "--restore", newest,
                                                    "--yes", "--json", expect=None).stdout)
                     self.assertEqual((report["outcome"], report["method"]), ("repaired", "restore"))
                     self.assert_kept(store, listed)

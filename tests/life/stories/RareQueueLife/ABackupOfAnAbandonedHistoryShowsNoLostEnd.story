@@ -39,6 +39,7 @@ operator repair
 85 operator
 86 compact: compaction
 87 operator: restore
+1000 release held jobs
 88 cancel
 89 crash: kill
 90 retry
@@ -66,6 +67,7 @@ operator repair
 162 release held jobs
 163 end a run
 164 operator: restore
+1010 release held jobs
 165 harm: zeroed sector in 00000000000000000001.tay
 166 enqueue
 167 operator: repair by fill; harmless repair

@@ -179,6 +179,7 @@ shows limit: expired job in a backup
 173 retry
 174 operator: repair by salvage; harmful repair
 175 operator: kill; interrupted repair; restore
+1010 release held jobs
 176 operator
 177 harm: overwritten sector in 00000000000000000001.tay
 178 worker dies

@@ -6,4 +6,4 @@ operator verify
 47 backup: good backup
 63 operator: restore
 94 harm: missing file in 00000000000000000001.tay
-finish: salvage --fill-unproven; salvage --hold; salvage; power failure; interrupted repair
+finish: salvage --fill-unproven; salvage; power failure; interrupted repair

@@ -14,7 +14,7 @@ operator verify
 80 enqueue
 82 harm: zeroed sector in 00000000000000000001.tay
 86 end a run
-87 operator: salvage --hold; salvage --renumber; salvage
+87 operator: salvage --renumber; salvage
 88 harm: emptied file in .varve-errors
 95 enqueue
 98 operator
@@ -34,7 +34,7 @@ operator verify
 158 harm: flipped bit in 00000000000000000002.tay
 160 disk
 162 enqueue
-166 operator: salvage --hold; salvage --renumber; salvage
+166 operator: salvage --renumber; salvage
 168 harm: flipped bit in 00000000000000000002.tay
 170 enqueue
 171 cancel

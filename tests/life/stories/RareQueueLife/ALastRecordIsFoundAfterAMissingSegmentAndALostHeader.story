@@ -130,7 +130,7 @@ shows repair by salvage
 125 harm: zeroed sector in 00000000000000000001.tay
 126 end a run
 127 end a run
-128 operator: kill; interrupted repair; repair by fill; harmful repair; repair by fill; harmful repair; jobs recovered
+128 operator: kill; interrupted repair; repair by fill; harmless repair; repair by fill; harmless repair; jobs recovered
 129 end a run
 130 end a run
 131 end a run

@@ -157,7 +157,7 @@ shows lost end found by a backup
 167 crash: power failure
 168 time passes
 169 release held jobs
-170 operator
+170 operator: repair by salvage; harmful repair
 171 end a run
 172 policy
 173 enqueue

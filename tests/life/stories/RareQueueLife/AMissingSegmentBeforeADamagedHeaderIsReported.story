@@ -10,4 +10,4 @@ operator verify
 55 rotate
 56 harm: overwritten sector in 00000000000000000003.tay
 74 harm: missing file in 00000000000000000002.tay
-finish: salvage --hold; salvage
+finish: salvage

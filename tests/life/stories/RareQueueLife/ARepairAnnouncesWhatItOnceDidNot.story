@@ -37,7 +37,7 @@ shows salvage
 32 harm
 33 cancel
 34 end a run
-35 operator: salvage --hold; salvage
+35 operator: salvage
 36 end a run
 37 crash: kill
 38 enqueue
@@ -72,7 +72,7 @@ shows salvage
 67 time passes
 68 harm: overwritten sector in 00000000000000000002.tay
 69 retry
-70 operator: salvage --hold; salvage --renumber; salvage
+70 operator: salvage --renumber; salvage
 71 policy
 72 end a run
 73 operator
@@ -113,7 +113,7 @@ shows salvage
 108 retry
 109 backup
 110 end a run
-111 operator: salvage --hold; salvage --renumber; salvage
+111 operator: salvage --renumber; salvage
 112 crash: failed compaction; kill
 113 backup: pruning
 114 crash: kill
@@ -126,12 +126,12 @@ shows salvage
 121 time passes
 122 enqueue
 123 policy
-124 backup
+124 backup: pruning
 125 retry
 126 time passes
 127 end a run
 128 hours pass
-129 operator: complete fill; salvage
+129 operator
 130 end a run
 131 end a run
 132 operator: restore
@@ -171,12 +171,12 @@ shows salvage
 166 policy
 167 stop
 168 time passes
-169 operator: salvage --skip-unreadable; salvage --hold; salvage --renumber; salvage; kill; interrupted repair
+169 operator: salvage --skip-unreadable; salvage
 170 operator
 171 release held jobs
 172 end a run
 173 harm: shortened file in 00000000000000000001.tay
-174 operator: salvage --hold; salvage; jobs recovered
+174 operator: salvage; jobs recovered
 175 enqueue
 176 end a run
 177 operator
@@ -191,7 +191,7 @@ shows salvage
 186 disk
 187 worker dies
 188 end a run
-189 operator: salvage --skip-unreadable; salvage --hold; salvage; jobs recovered
+189 operator: salvage --skip-unreadable; salvage
 190 enqueue
 191 harm: flipped bit in 00000000000000000002.tay
 192 end a run
@@ -202,7 +202,7 @@ shows salvage
 197 disk
 198 retry
 199 cancel
-finish: salvage
+finish: salvage --renumber; salvage
 
 life queue
 seed 1276
@@ -220,7 +220,7 @@ shows salvage
 9 end a run
 10 worker dies
 11 end a run
-12 operator: salvage --hold; salvage
+12 operator: salvage
 13 end a run
 14 enqueue
 15 harm: emptied file in 00000000000000000001.tay
@@ -408,7 +408,7 @@ shows salvage
 197 backup
 198 policy
 199 end a run
-finish: salvage --hold; salvage --renumber; salvage
+finish: salvage --fill-unproven; salvage --renumber; salvage
 
 life queue
 seed 1324
@@ -542,12 +542,13 @@ shows restore
 125 end a run
 126 end a run
 127 end a run
-128 harm: flipped bit in .varve-errors
-129 operator
+128 harm: flipped bit in .varve-policies
+129 operator: policies deleted
 130 harm: shortened file in 00000000000000000001.tay
 131 enqueue
-132 backup: good backup
+132 backup: pruning
 133 operator: restore
+1030 release held jobs
 134 enqueue
 135 compact: compaction
 136 operator
@@ -578,7 +579,7 @@ shows restore
 161 operator: salvage --skip-unreadable; salvage
 162 cancel
 163 policy
-164 backup: pruning
+164 backup: good backup
 165 operator
 166 retry
 167 end a run
@@ -599,7 +600,7 @@ shows restore
 182 end a run
 183 enqueue
 184 crash: kill
-185 harm: unreadable sector in MANIFEST
+185 harm: unreadable sector in .varve-held
 186 rotate
 187 harm
 188 harm
@@ -614,7 +615,7 @@ shows restore
 197 enqueue
 198 time passes
 199 time passes
-finish: complete fill; salvage
+finish: salvage --skip-unreadable; salvage
 
 life queue
 seed 1480
@@ -640,7 +641,7 @@ shows salvage
 17 end a run
 18 time passes
 19 harm: missing file in 00000000000000000001.tay
-20 operator: salvage --fill-unproven; salvage --hold; salvage
+20 operator: salvage --fill-unproven; salvage
 21 operator
 22 disk
 23 operator
@@ -659,7 +660,7 @@ shows salvage
 36 enqueue
 37 retry
 38 rotate
-39 operator: salvage --fill-unproven; salvage --hold; salvage; repair on a full disk
+39 operator: salvage --fill-unproven; salvage; repair on a full disk
 40 retry
 41 operator
 42 enqueue
@@ -698,7 +699,7 @@ shows salvage
 75 end a run
 76 worker dies
 77 harm: zeroed sector in 00000000000000000001.tay
-78 harm: shortened file in .varve-policies
+78 harm: shortened file in MANIFEST
 79 release held jobs
 80 end a run
 81 end a run
@@ -706,7 +707,7 @@ shows salvage
 83 backup
 84 enqueue
 85 retry
-86 operator: policies deleted; complete fill; salvage
+86 operator: salvage --fill-unproven; salvage --renumber; salvage
 87 operator
 88 time passes
 89 retry
@@ -727,7 +728,7 @@ shows salvage
 104 time passes
 105 enqueue
 106 end a run
-107 operator: complete fill; salvage
+107 operator: salvage; jobs recovered
 108 operator: restore
 109 hours pass
 110 operator
@@ -889,7 +890,7 @@ shows salvage
 60 time passes
 61 end a run
 62 policy
-63 operator: salvage --fill-unproven; salvage --hold; salvage
+63 operator: salvage --fill-unproven; salvage
 64 end a run
 65 retry
 66 disk
@@ -904,6 +905,7 @@ shows salvage
 75 disk
 76 compact: compaction
 77 operator: restore
+1081 release held jobs
 78 retry
 79 disk
 80 end a run
@@ -922,7 +924,7 @@ shows salvage
 93 end a run
 94 backup
 95 time passes
-96 operator: salvage --fill-unproven; salvage --hold; salvage; repair on a full disk
+96 operator: salvage --fill-unproven; salvage; repair on a full disk
 97 enqueue
 98 harm: emptied file in .varve-errors
 99 end a run

@@ -36,6 +36,7 @@ operator repair
 89 disk
 96 cancel
 97 operator: repair on a full disk; restore
+1010 release held jobs
 98 worker dies
 99 harm: flipped bit in 00000000000000000002.tay
 100 operator: repair by fill; harmless repair

@@ -24,7 +24,7 @@ operator verify
 20 end a run
 21 release held jobs
 22 end a run
-23 operator: salvage --hold; salvage --renumber; salvage; repair on a full disk
+23 operator: salvage --renumber; salvage; repair on a full disk
 24 end a run
 25 end a run
 26 enqueue

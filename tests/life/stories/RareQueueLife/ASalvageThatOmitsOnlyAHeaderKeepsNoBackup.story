@@ -130,6 +130,7 @@ shows salvage
 125 cancel
 126 time passes
 127 operator: power failure; interrupted repair; restore
+1000 release held jobs
 128 backup: pruning
 129 enqueue
 130 enqueue
@@ -178,7 +179,7 @@ shows salvage
 173 end a run
 174 retry
 175 time passes
-176 operator: salvage --hold; salvage
+176 operator: salvage
 177 crash: power failure
 178 enqueue
 179 enqueue

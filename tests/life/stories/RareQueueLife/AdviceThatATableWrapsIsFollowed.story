@@ -9,7 +9,7 @@ operator verify
 9 enqueue
 10 retry
 11 harm: overwritten sector in 00000000000000000001.tay
-12 operator: salvage --hold; salvage
+12 operator: salvage
 13 operator
 14 disk
 15 enqueue
@@ -39,7 +39,7 @@ operator verify
 55 release held jobs
 56 end a run
 57 harm: zeroed sector in 00000000000000000001.tay
-58 operator: salvage --hold; salvage --renumber; salvage; kill; interrupted repair
+58 operator: salvage --renumber; salvage; kill; interrupted repair
 59 end a run
 60 operator
 61 enqueue

@@ -196,10 +196,10 @@ shows compaction
 191 stop
 192 disk
 193 worker dies
-194 harm
+194 harm: shortened file in 00000000000000000002.tay
 195 time passes
 196 end a run
 197 backup
 198 end a run
 199 policy
-finish
+finish: consent to unproven data; repair by fill; harmful repair

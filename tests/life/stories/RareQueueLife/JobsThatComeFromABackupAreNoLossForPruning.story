@@ -147,15 +147,15 @@ shows jobs recovered
 142 enqueue
 143 enqueue
 144 end a run
-145 crash: compaction; power failure
+145 crash: failed compaction; power failure
 146 cancel
-147 crash: power failure
+147 crash
 148 enqueue
 149 end a run
-150 crash: power failure
-151 backup: pruning
+150 crash
+151 backup
 152 retry
-153 operator
+153 operator: power failure; interrupted repair; repair by salvage; harmful repair; repair by salvage; harmful repair
 154 release held jobs
 155 enqueue
 156 end a run

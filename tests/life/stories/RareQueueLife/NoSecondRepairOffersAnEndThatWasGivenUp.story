@@ -162,8 +162,8 @@ shows repair by fill
 157 retry
 158 operator
 159 operator: power failure; interrupted repair; restore
-160 harm
-161 harm: missing file in 00000000000000000001.tay
+160 harm: zeroed sector in CURRENT
+161 harm
 162 end a run
 163 crash: power failure
 164 harm
@@ -174,7 +174,7 @@ shows repair by fill
 169 crash
 170 time passes
 171 harm
-172 operator: repair by salvage; harmful repair
+172 operator: repair by salvage; harmless repair
 173 time passes
 174 backup: pruning
 175 crash: power failure
@@ -197,7 +197,7 @@ shows repair by fill
 192 harm
 193 enqueue
 194 enqueue
-195 operator: repair by fill; harmful repair
+195 operator: repair by fill; harmless repair
 196 harm: emptied file in 00000000000000000001.tay
 197 enqueue
 198 end a run
@@ -323,6 +323,7 @@ shows repair by fill
 112 harm
 113 end a run
 114 operator: restore
+1010 release held jobs
 115 end a run
 116 operator
 117 end a run
@@ -532,6 +533,7 @@ shows repair by salvage
 115 enqueue
 116 operator: consent to unproven data; repair by fill; harmful repair
 117 operator: restore
+1060 release held jobs
 118 enqueue
 119 cancel
 120 enqueue

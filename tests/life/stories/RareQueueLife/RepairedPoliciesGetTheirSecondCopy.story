@@ -68,6 +68,7 @@ operator repair
 84 disk
 85 retry
 86 operator: repair on a full disk; restore
+1000 release held jobs
 87 worker dies
 88 end a run
 89 operator

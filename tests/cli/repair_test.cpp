@@ -209,7 +209,7 @@ TEST_F(Repair, ADamagedFileIsRepairedOnlyInItsOwnDialect) {
   refuses("varve salvage b -o new", 64, "parses only with --dialect b");
   refuses("varve salvage b", 2, "parses only with --dialect b");
   must("varve backup b --dialect b -o copy");
-  refuses("varve repair intact --restore copy --yes", 2, "this backup is damaged");
+  refuses("varve repair intact --restore copy --yes", 2, "copy/b is damaged");
   for (const std::string store : {"a", "b --dialect b"}) {
     EXPECT_THAT(shell("varve salvage --replace " + store).out, HasSubstr("replaced: "));
     EXPECT_EQ(must("varve state " + store + " | wc -l"), "117\n");

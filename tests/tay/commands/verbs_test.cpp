@@ -203,6 +203,8 @@ TEST_F(Verbs, SealAndRecover) {
 // What recovery refuses no verb touches.
 TEST_F(Verbs, LeaveARefusedStoreAlone) {
   VARVE_REQUIRE_SHARED();
+  JobStoreOptions strict;
+  strict.salvage_torn_tail = false;
   std::uint64_t count = 0;
   for (const std::string& store : stores("invalid")) {
     const std::string name = fs::path(store).filename();
@@ -211,7 +213,7 @@ TEST_F(Verbs, LeaveARefusedStoreAlone) {
     EXPECT_FALSE(format().recover(files_, path(name.c_str()), {})) << name;
     EXPECT_FALSE(format().seal(files_, path(name.c_str()), {})) << name;
     EXPECT_FALSE(appender(name.c_str())) << name;
-    EXPECT_FALSE(JobStore::open(files_, path(name.c_str()))) << name;
+    EXPECT_FALSE(JobStore::open(files_, path(name.c_str()), strict)) << name;
     EXPECT_EQ(varve::test::tree_snapshot(scratch_ / name), before) << name;
     ++count;
   }

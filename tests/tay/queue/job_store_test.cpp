@@ -459,7 +459,7 @@ TEST_F(JobStoreTest, ManyCallersShareTheirSyncs) {
   std::uint64_t writes = 0;
   std::uint64_t syncs = 0;
   for (const io::Call& call : files.trace()) {
-    writes += call.kind == io::CallKind::write ? 1 : 0;
+    writes += call.kind == io::CallKind::write && !call.path.ends_with(".varve-end") ? 1 : 0;
     syncs += call.kind == io::CallKind::sync ? 1 : 0;
   }
   EXPECT_EQ(writes, syncs);

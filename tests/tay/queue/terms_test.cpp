@@ -206,7 +206,6 @@ TEST_F(TermsTest, AJobStaysExpiredIfOnlyAPartOfItsRecordsIsStored) {
   const auto start = decode_record(ByteSpan(bytes).subspan(size));
   ASSERT_TRUE(files.set_size(segment, size + start.header.frame_bytes()));
   ASSERT_TRUE(files.erase(path_of(".varve-end")));
-  ASSERT_TRUE(files.erase(path_of(".varve-end")));
   restart();
   ASSERT_EQ(engine().job(job).state, JobState::retryable);
   environment.advance_ns(k_minute_ns);

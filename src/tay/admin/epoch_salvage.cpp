@@ -11,6 +11,7 @@
 #include "engine/salvage_context.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/tree_copy.hpp"
+#include "model/consequences.hpp"
 #include "tay/admin/newer_salvage.hpp"
 #include "tay/admin/older_epoch_jobs.hpp"
 #include "tay/admin/other_jobs.hpp"

@@ -17,7 +17,7 @@ QUEUE_OWNERS = "job.serve python.jobs c.jobs"
 LOG_CALLS = "*.reader *.consumer *.log"
 # These need the store's lock.
 OWNERS = ("append seal compact recover *.seal *.compact *.recover *.replace *.writer *.log "
-          f"repair *.repair {QUEUE_OWNERS}")
+          f"repair repair.restore *.repair {QUEUE_OWNERS}")
 CHANGES = f"{OWNERS} {JOB_CHANGES} recover.re* index feed record mirror *.consumer"
 COPIES = "backup backup.into salvage restore convert *.backup *.salvage *.restore"
 NO_ARCHIVE = "no jss archive at this address|a jss store|formats: jss|404|remote archive|local"

@@ -7,6 +7,7 @@
 
 #include "base/assert.hpp"
 #include "base/endian.hpp"
+#include "base/reasons.hpp"
 #include "tay/codec/names.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/read/refusal.hpp"
@@ -47,7 +48,7 @@ void encode_durable_end(const DurableEnd& end, std::uint64_t inode, Bytes& out) 
 Result<std::optional<DurableEnd>> read_durable_end(const io::Directory& root) {
   const auto file = root.open_file(k_durable_end_name, io::OpenMode::read);
   if (!file && (file.error().system_errno == ENOENT || file.error().system_errno == EACCES ||
-                file.error().reason == "file_type")) {  // the listing reports a wrong type
+                file.error().reason == reasons::k_file_type)) {  // the listing reports a wrong type
     return std::nullopt;
   }
   VARVE_TRY(file);

@@ -37,9 +37,10 @@ void PrintTo(const BusyWriter& writer, std::ostream* out) {
   *out << writer.store << ' ' << writer.operation;
 }
 
-// What a store has at one moment, as `cat` and `state` print it.
+// What a store has at one moment, as `export`, `cat` and `state` print it.
 struct BusyMoment {
   std::string log;
+  std::string printed_log;  // a bare log's lines also have their numbers
   std::string state;
   std::string report = {};  // of the command under test, while nothing changes
 };
@@ -100,14 +101,20 @@ class BusyStore {
   }
 
   BusyMoment moment(const std::string& path = "store") {
-    return {rows(path, Face::log), log_ ? "" : rows(path, Face::state)};
+    const std::string log = rows(path, Face::log);
+    if (!log_) {
+      return {log, log, rows(path, Face::state)};
+    }
+    OpenOptions numbered;
+    numbered.options["numbers"] = "1";
+    return {log, rows(path, Face::log, numbered), ""};
   }
 
   io::SimulatedFileSystem simulated{{.environment = &io::system_environment(), .record = false}};
   io::FileSystem& files;  // the system's for kladde, whose readers pin pages with range locks
 
  private:
-  std::string rows(const std::string& path, Face face) {
+  std::string rows(const std::string& path, Face face, const OpenOptions& options = {}) {
     struct Text final : BatchSink {
       Result<bool> consume(Batch batch) override {
         view->render(face, batch, {}, text);
@@ -117,7 +124,7 @@ class BusyStore {
       Face face = Face::log;
       std::string text;
     } sink;
-    sink.view = format_.open(files, path, {}).value();
+    sink.view = format_.open(files, path, options).value();
     ScanRequest request;
     request.face = sink.face = face;
     request.threads = 1;
@@ -191,17 +198,18 @@ bool has_the_report(const std::string& out, const BusyMoment& moment) {
 }
 
 const std::vector<BusyCommand> k_busy_commands = {
-    {{"cat", "store"}, has_the_rows},
+    {{"cat", "store"},
+     [](const std::string& out, const BusyMoment& moment) { return out == moment.printed_log; }},
     {{"cat", "store", "--reverse"},
      [](const std::string& out, const BusyMoment& moment) {
-       return std::ranges::equal(lines_of(out), lines_of(moment.log) | std::views::reverse);
+       return std::ranges::equal(lines_of(out), lines_of(moment.printed_log) | std::views::reverse);
      }},
     {{"state", "store"},
      [](const std::string& out, const BusyMoment& moment) { return out == moment.state; }},
     {{"follow", "store", "--limit", "12", "--idle-exit", "1ms"},
      [](const std::string& out, const BusyMoment& moment) {
        return lines_of(out).size() == std::min<std::size_t>(12, lines_of(moment.log).size()) &&
-              moment.log.starts_with(out);
+              moment.printed_log.starts_with(out);
      }},
     {{"export", "store", "--to", "jsonl", "-o", "-"}, has_the_rows},
     {{"sql", "store", "--csv", "select 2 * count(*) - (select count(*) from log) from log"},

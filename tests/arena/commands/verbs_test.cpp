@@ -201,7 +201,8 @@ TEST_F(ArenaVerbs, CatAndFollowBeginAtAPosition) {
     const auto from = [&](const char* position) {
       return varve::test::run_tool({verb, "--limit", "1", "--from", position, path("store")});
     };
-    EXPECT_EQ(from("vectors_data.bin@17").out, log(path("store")).at(1) + "\n") << verb;
+    const std::string second = R"({"number":1,)" + log(path("store")).at(1).substr(1) + "\n";
+    EXPECT_EQ(from("vectors_data.bin@17").out, second) << verb;
     EXPECT_EQ(from("gen-1-2@17").exit_code, 64) << verb;
   }
 }

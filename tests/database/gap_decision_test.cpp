@@ -181,8 +181,8 @@ TEST(GapDecision, OfALoad) {
       // After a restore, the cursor must be placed first.
       {"at=8 column restored", "refuse log-went-back"},
       {"at=12 reconcile restored", "refuse log-went-back"},
-      {"at=8 reconcile ahead", "to=9 guard=8 ahead=120"},
-      {"at=8 reconcile source was-unread ahead", "to=9 guard=8 kept ahead=120"},
+      {"at=8 reconcile ahead", "to=9 guard=9 ahead=120"},
+      {"at=8 reconcile source was-unread ahead", "to=9 guard=9 kept ahead=120"},
       {"at=8 reconcile ahead trust-archive", "to=9 removes ahead=120"},
   };
   for (const auto& [facts, expected] : cases) {

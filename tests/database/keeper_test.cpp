@@ -240,6 +240,21 @@ TEST_F(KeptDatabase, TakesNoRecordAgainThatARefetchHadBroughtBeforeItHadAKeeper)
   EXPECT_EQ(keys(), "acd");
 }
 
+TEST_F(KeptDatabase, AppliesNoRowAgainThatReturnsToItsArchive) {
+  append({{1, 10, "a"}});
+  append({{2, 20, "b"}});
+  append({{3, 30, "b", jss::Kind::remove}, {4, 40, "c"}});
+  EXPECT_EQ(keys(), "ac");
+  lose_segment(2);
+  lose_segment(1);
+  EXPECT_EQ(keys(), "ac");
+  history_seq_ = 9;  // as after a takeover
+  append({{2, 20, "b"}});
+  EXPECT_EQ(keys(), "ac");
+  append({{5, 50, "d"}});
+  EXPECT_EQ(keys(), "acd");
+}
+
 TEST_F(KeptDatabase, TakesOnlyWhatALostArchiveHasMissedAndThenClosesTheGap) {
   append({{1, 10, "a"}, {2, 20, "b"}, {3, 20, "c"}});
   EXPECT_EQ(keys(), "abc");

@@ -190,8 +190,7 @@ bool MissedTimes::has_read(const model::Change& change, const store::FeedRow& ro
   const std::int64_t time_us = event_time(change.witnessed_at);
   const bool is_last_record = time_us == read_us_ && change.is_put() && row.batch &&
                               last_records_.contains(record_hash(row));
-  return !is_fetched(change) && change.seq > options_.keeper->history_seq() &&
-         (time_us < read_us_ || is_last_record);
+  return !is_fetched(change) && (time_us < read_us_ || is_last_record);
 }
 
 bool MissedTimes::interrupts_resync(std::string_view did) const {

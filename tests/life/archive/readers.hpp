@@ -9,6 +9,7 @@
 #include "database/drivers/database.hpp"
 #include "database/export_database.hpp"
 #include "exports/dataset/part.hpp"
+#include "jss/write/record_note.hpp"
 #include "tests/life/archive/copies.hpp"
 #include "tests/support.hpp"
 
@@ -174,7 +175,8 @@ class LifeDatabase final : database::ArchiveKeeper, database::DatabaseObserver {
   // restore can give the events other seqs.
   std::uint64_t last_read_seq() const {
     std::uint64_t seq = last_row_.seq;
-    if (now_.rows.contains(seq) && now_.rows.at(seq).identity() == last_row_.identity()) {
+    if (time_us_ >= read_us_ && now_.rows.contains(seq) &&
+        now_.rows.at(seq).identity() == last_row_.identity()) {
       return seq;
     }
     for (const auto& [own, row] : now_.rows) {
@@ -187,6 +189,15 @@ class LifeDatabase final : database::ArchiveKeeper, database::DatabaseObserver {
     return now_.is_current ? std::optional(now_.truth.events.back().time_us) : std::nullopt;
   }
   std::uint64_t history_seq() override { return UINT64_MAX; }  // no application deletes rows
+  Result<database::FetchedRows> fetched_rows() override {
+    VARVE_ASSIGN(const auto directory, life_.disk.open_directory(k_life_archive));
+    const jss::RecordNote note = jss::read_record_note(*directory).value_or(jss::RecordNote());
+    database::FetchedRows rows;
+    for (const jss::SeqRange& range : note.unplaced) {
+      rows.last_by_first[range.first] = range.last;
+    }
+    return rows;
+  }
   void lacks(const std::vector<database::MissedTime>&, bool) override {}
   std::optional<database::FetchedTimes> fetched() override { return std::nullopt; }
   void add(Finding finding) override { say(finding.message); }

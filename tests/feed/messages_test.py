@@ -39,6 +39,10 @@ NEVER_PRINTED = {
         ("account_table.cpp", "--reverse"), ("scan_state.cpp", "omit --unordered"),
         ("accept_gaps.cpp", "--accept"), ("remote_store.cpp", "--format {}"),
     ],
+    "it is advice for a query": [
+        ("round.cpp", "`varve sql` may need"), ("catalog.cpp", "tables are missing"),
+        ("typed_tables.cpp", "or to a feed with --app"),
+    ],
     "a feed records what its tables need": [
         ("change_feed.cpp", "the recorder's filter"), ("table_view.cpp", "--kind commit"),
     ],

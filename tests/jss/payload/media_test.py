@@ -10,7 +10,7 @@ import sys
 import unittest
 
 import varve
-from query_support import ENGINES, START, archive, commit, printed, run, scratch, sql
+from query_support import ENGINES, START, VARVE, archive, commit, printed, run, scratch, sql
 
 CID = "bafkreibme22gw2h7y2h7tg2fhqotaqjucnbc24deqo72b6mkl2egezxhvy"
 BLOB = {"ref": {"$link": CID}}
@@ -53,17 +53,17 @@ class Media(unittest.TestCase):
         self.assertEqual([tuple(row.values()) for row in rows], ROWS)
         for engine in ENGINES:
             self.assertEqual(sql(path, engine, statement + " order by seq"), AS_TEXT)
-        for more in ((), ("--follow", "--idle-exit=100ms")):
-            target = scratch() / "posts.db"
-            run(
-                "export",
-                path,
-                "--table=posts",
-                f"--columns=seq,{COLUMNS}",
-                "-o",
-                target,
-                *more,
-            )
+        exported, fed = scratch() / "posts.db", scratch() / "posts.db"
+        table = "--table=posts", f"--columns=seq,{COLUMNS}"
+        run("export", path, *table, "-o", exported)
+        command = [VARVE, "serve", path, "--listen=127.0.0.1:0"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
+            try:
+                url = server.stdout.readline().split()[-1]
+                run("feed", url, "--from=1", "--catch-up", *table, "-o", fed)
+            finally:
+                server.kill()
+        for target in exported, fed:
             with contextlib.closing(sqlite3.connect(target)) as database:
                 self.assertEqual(
                     database.execute(statement + " order by seq").fetchall(), AS_TEXT

@@ -332,7 +332,12 @@ TEST(SideFiles, EveryFlippedBitIsReportedOrHarmless) {
 TEST(SideFiles, ARestoreBringsBackAllThatAreWorthKeeping) {
   for_each_side_case([](const SideCase& one, SideFileStore& store) {
     store.replace_by(store.backup);
-    EXPECT_TRUE(!one.is_kept() || store.has_it_intact());
+    if (store.file == ".varve-held") {  // a restore adds the jobs that may have run
+      const auto root = done(store.disk.open_directory(store.k_path));
+      EXPECT_TRUE(done(tay::read_holds(*root)).contains(tay::Id{}));
+    } else {
+      EXPECT_TRUE(!one.is_kept() || store.has_it_intact());
+    }
     EXPECT_FALSE(store.is_reported());
   });
 }

@@ -175,7 +175,8 @@ TEST(LegacyNotes, TheTwoTimesOfAnOldCatalogueAreEvents) {
   EXPECT_FALSE(base::as_text(store.disk.get(backup + "/backup.json").value()).contains("_last_"));
   done(store.disk.put(backup + "/backup.json", base::as_bytes(R"({"schema":"varve.backup/1",
       "format":"jss","store":"store","files":[],"origin":"/data/store","origin_birth":7,
-      "origin_last_repair":"20300101T000000Z","origin_last_lossless_repair":"20300202T000000Z"})")));
+      "origin_last_repair":"20300101T000000Z",
+      "origin_last_lossless_repair":"20300202T000000Z"})")));
   const auto events = model::read_catalogue(store.disk, backup).value().history.events;
   ASSERT_EQ(events.size(), 2U);
   EXPECT_EQ(events[0].id, "20300101T000000Z");

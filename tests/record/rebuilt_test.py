@@ -249,8 +249,9 @@ class Recordings(Rebuilt):
         gateway = self.listen(Gateway(old.port, lambda head, _: asked.append(head)))
         self.record(gateway.url, "--switch-source", "--limit", 3)
         self.assertEqual(self.gaps(), [])
-        # The rewind, and a sample at the time of the last row.
-        self.assertEqual(["subscribe" in head for head in asked], [True, True])
+        # The dictionary, the rewind, and a sample at the time of the last row.
+        self.assertIn("getZstdDictionary", asked[0])
+        self.assertEqual(["subscribe" in head for head in asked[1:]], [True, True])
 
     def test_an_old_key_after_live_rows_asks_for_no_segment(self):
         self.begin()
@@ -259,7 +260,8 @@ class Recordings(Rebuilt):
         old = self.host("second", [noise(900)], [*FIRST[:2], noise(1015), late, FIRST[2], *LATER])
         gateway = self.listen(Gateway(old.port, lambda head, _: asked.append(head)))
         self.record(gateway.url, "--switch-source", "--limit", 5)
-        self.assertEqual((self.gaps(), [head for head in asked if "subscribe" not in head]),
+        self.assertIn("getZstdDictionary", asked[0])
+        self.assertEqual((self.gaps(), [head for head in asked[1:] if "subscribe" not in head]),
                          ([], []))
 
     def test_a_quiet_filter_does_not_hide_that_the_log_begins_later(self):

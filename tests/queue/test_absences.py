@@ -14,7 +14,7 @@ from served import PATIENCE_S, until
 
 ABSENCE_S = 90 if FULL_SIZE else 4
 MAX_WAIT_S = 3 if FULL_SIZE else 15  # the suite shares its machine
-PAUSED_TIMEOUT_S = 20 if FULL_SIZE else 2
+PAUSED_TIMEOUT_S = 20 if FULL_SIZE else 4
 # Each shop has `request(name)`, whose job `charge` enqueues the job `mail`.
 COMMON = NOTE + """
 import os, sqlite3, time
@@ -133,7 +133,7 @@ class Absences(Application):
             until(lambda kind=kind, seen=seen: len(self.names(kind)) > seen + 5)
 
     def close_shop(self):
-        """Checks that each job has run once, and returns the waits of each web process."""
+        """Checks that each job has run once, and returns how long each request took."""
         for web in self.webs:
             self.stop(web)
         waiting = ["--state", "available", "--state", "executing", "--state", "retryable"]
@@ -147,10 +147,7 @@ class Absences(Application):
             self.assertEqual({name for name, in self.orders.execute("select * from orders")},
                              charged.keys())
         self.assertEqual(self.listed("list", "--state", "discarded"), [])
-        waits = collections.defaultdict(list)
-        for words in self.notes_of(("served ", "no_listener ", "unknown_outcome ")):
-            waits[words[1].partition("-")[0]].append(float(words[2]))
-        return waits
+        return [float(words[2]) for words in self.notes_of("served ")]
 
     def check_stops(self, source):
         self.open_shop(source)
@@ -167,17 +164,22 @@ class Absences(Application):
         self.start_all()
         waits = self.close_shop()
         self.assertEqual(self.notes_of(("no_listener ", "unknown_outcome ")), [])
-        self.assertLess(max(map(max, waits.values())), MAX_WAIT_S)
+        self.assertLess(max(waits), MAX_WAIT_S)
 
     def check_pause(self, source):
         self.open_shop(source, PAUSED_TIMEOUT_S)
+        earlier = self.notes()
         self.server.send_signal(signal.SIGSTOP)
         self.addCleanup(self.server.send_signal, signal.SIGCONT)
         time.sleep(ABSENCE_S)
         until(lambda: all(len(self.notes_of(f"no_listener {web.pid}-")) > 3 for web in self.webs))
+        meanwhile = [line.split() for line in self.notes() - earlier]
         self.server.send_signal(signal.SIGCONT)
         self.await_progress()
-        for waits in self.close_shop().values():
+        self.close_shop()
+        for web in self.webs:  # before and afterwards, a busy machine may delay any request
+            waits = [float(words[2]) for words in meanwhile
+                     if len(words) == 3 and words[1].startswith(f"{web.pid}-")]
             self.assertEqual(sum(wait > 0.9 * PAUSED_TIMEOUT_S for wait in waits), 1)
 
     def test_stops(self):

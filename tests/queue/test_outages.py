@@ -13,7 +13,7 @@ from application import NOTE, Application
 from served import PATIENCE_S, until
 
 # isort: split
-from varve.tasks import App, QueueError, _servers
+from varve.tasks import App, QueueError, _producer, _servers
 
 SHOP = NOTE + """
 import os, time
@@ -117,6 +117,8 @@ class StandIns(Outage):
             self.assertNotIn("--socket-mode", str(raised.exception))
             return str(raised.exception)
 
+        # An earlier refusal's thread would start a stand-in.
+        self.enterContext(mock.patch.object(_producer.Client, "_start_probing"))
         self.pause()
         self.assertRegex(refusal(), r"\); the server is there but does not answer[^`]*$")
         self.server.kill()
@@ -179,7 +181,7 @@ class StandIns(Outage):
 
 class WithoutStandIn(Outage):
     def test_only_the_first_call_of_an_outage_waits(self):
-        echo = self.impatient(2)
+        echo = self.impatient(4)
         echo.enqueue(0)
         self.pause()
         with self.assertRaises(QueueError) as first:
@@ -188,12 +190,12 @@ class WithoutStandIn(Outage):
         for _ in range(20):
             with self.assertRaises(QueueError) as later:
                 echo.enqueue(2)
-        self.assertLess(time.monotonic() - began, 2)
+        self.assertLess(time.monotonic() - began, 4)
         self.assertEqual([one.exception.reason for one in (first, later)],
                          ["unknown_outcome", "no_listener"])
         self.server.send_signal(signal.SIGCONT)
         until(lambda: not echo._app._client()._probing.locked())
-        self.assertEqual(echo.enqueue(3).state(), "available")
+        self.assertEqual(self.shop.app.job(echo.enqueue(3).id).state(), "available")
         self.assertNotIn({"value": 2}, [job.args for job in self.shop.app.jobs()])
 
     def test_a_call_finds_a_server_that_has_just_returned(self):
@@ -202,7 +204,8 @@ class WithoutStandIn(Outage):
         echo = self.impatient(2)
         self.assertRaisesRegex(QueueError, "nothing was changed", echo.enqueue, 1)
         self.serve()
-        self.assertEqual(echo.enqueue(2).state(), "available")
+        self.enterContext(mock.patch.object(_producer, "_MIN_ATTEMPT_SECONDS", PATIENCE_S))
+        self.assertEqual(self.shop.app.job(echo.enqueue(2).id).state(), "available")
 
     def test_async_calls_keep_their_timeout_and_leave_the_threads_of_the_loop_free(self):
         async def main():

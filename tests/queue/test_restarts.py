@@ -203,6 +203,7 @@ class Survival(Restarted):
                 worker = self.worker(*KINDS[kind], env={**os.environ, "PATIENCE": "2"})
                 handle = self.began(self.shop.alarge if "loop" in kind else self.shop.large, kind)
                 self.server.send_signal(number)
+                os.waitid(os.P_PID, self.server.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
                 worker.terminate()
                 self.write("gate", "")
                 self.await_log("another signal drops them")

@@ -146,7 +146,7 @@ class Address:
                                  "(chmod g+x) on the directories above it") from None
                 problem = ConnectionError(text) if position == 0 else problem
                 if isinstance(error, TimeoutError):
-                    raise problem from None
+                    raise TimeoutError(str(problem)) from None
         if root and listens:
             hold_signal(root.descriptor, _WANTS_INNER_SOCKET)
             self._asking = root

@@ -13,7 +13,7 @@ from ._client import QueueError
 from ._control import Control
 from ._log import log, printable
 from ._loop import BLOCKED_SECONDS, LoopSlot
-from ._servers import SILENCE_SECONDS, StandIn, advice
+from ._servers import StandIn, advice
 from ._slot import CLEANUP_SECONDS, Slot
 from ._values import Message
 
@@ -118,7 +118,7 @@ class Health:
             self._unclaimed_since = {}
             if now - self._answered_at < _SERVER_PATIENCE_SECONDS and not self._absence:
                 return []
-            known = advice(address, self._stand_in, time.monotonic() - now > SILENCE_SECONDS)
+            known = advice(address, self._stand_in, isinstance(error, TimeoutError))
             if known != self._advice:  # the error may differ each time, which would fill the log
                 self._advice = known
                 self._absence = f"waiting for a server of {address.path} ({error}); {known}"

@@ -80,6 +80,18 @@ def join_threads() -> None:
     vars(threading)["_shutdown"]()
 
 
+def await_threads(seconds: float) -> None:
+    """As the last two together, but returns to the main thread, which alone handles signals."""
+    def join() -> None:
+        join_threads()
+        is_over.set()
+
+    is_over = threading.Event()
+    limit_threads(seconds, is_over.set)
+    threading.Thread(target=join, daemon=True).start()
+    is_over.wait()
+
+
 def leave_terminal() -> None:
     """The kernel stops a whole background group if one of its programs reads or adjusts the
     terminal, as ffmpeg does. Programs therefore get no input, while `sys.stdin` keeps it for a

@@ -19,7 +19,7 @@ from collections.abc import Callable, Sequence
 from ._address import OWNER_LOCK, Address
 from ._client import OUTCOMES, Connection, QueueError
 from ._job import job_deadline
-from ._servers import SILENCE_SECONDS, TemporaryServer, advice, stand_in_for
+from ._servers import TemporaryServer, advice, stand_in_for
 from ._values import Message
 
 lazy import asyncio
@@ -29,6 +29,7 @@ lazy from ._tls import TlsAddress  # which needs ssl
 
 _MAX_IDLE_SECONDS = 30  # the server closes a producer's connection after twice that
 _MIN_ATTEMPT_SECONDS = 0.5
+_SILENCE_SECONDS = 0.25  # a remote attempt that fails later than this has met a hang too
 _PROBE_SECONDS = 0.5  # between two attempts of that thread
 _REMINDER_SECONDS = 60
 _ASYNC_THREADS = 32  # each needs a connection
@@ -101,7 +102,9 @@ class Client:
 
     def _note_failure(self, tried_at: float, error: OSError) -> None:
         self._idle.clear()
-        self._problem, self._is_silent = str(error), time.monotonic() - tried_at > SILENCE_SECONDS
+        self._problem = str(error)
+        self._is_silent = isinstance(error, TimeoutError) or (
+            self._address.is_remote and time.monotonic() - tried_at > _SILENCE_SECONDS)
         self._outage_began = min(self._outage_began, tried_at)
 
     def _finds_server(self, seconds: float) -> bool:

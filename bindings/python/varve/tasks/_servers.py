@@ -24,7 +24,6 @@ _MAX_SOCKET_PATH_BYTES = 107
 # Damage, wrong usage, a missing directory, something else at the path, or no permission.
 _FINAL_EXIT_CODES = (2, 3, 64, 66, 73, 77)
 _SERVER_NOTE = ".varve-server"
-SILENCE_SECONDS = 0.25  # an attempt that fails later than this has met a server that hangs
 _SILENT = "the server is there but does not answer; it may be starting, paused or overloaded"
 _OTHER_USER = ("another user than the store's owner needs a server with `--socket-mode 660`, and "
                "membership in the socket's group")

@@ -28,7 +28,7 @@ from ._crew import Crew, Retirement
 from ._health import Health
 from ._log import PrintableFormatter, log
 from ._loop import LoopSlot
-from ._process import (SIGNALS, THREAD_SECONDS, WATCH_SECONDS, Child, Command, Life, join_threads,
+from ._process import (SIGNALS, THREAD_SECONDS, WATCH_SECONDS, Child, Command, Life, await_threads,
                        leave_terminal, limit_threads, reset_signals)
 from ._servers import TemporaryServer, stand_in_for
 from ._slot import Slot
@@ -274,16 +274,11 @@ class Worker:
                and time.monotonic() < self._started_at + _RETRY_SECONDS):
             time.sleep(WATCH_SECONDS)
         if not self._life.has_hung_work() and not any(self._crew.deadlines):
-            limit_threads(_REPLACEMENT_SECONDS, self._run_again)
-            join_threads()
-        self._run_again()
-
-    def _run_again(self) -> NoReturn:
+            await_threads(_REPLACEMENT_SECONDS)
         self._life.clean_up()
         # A signal now stays pending until the successor can handle it.
         signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
-        if threading.current_thread() is threading.main_thread():
-            reset_signals()
+        reset_signals()
         if self._crew.was_signalled:
             os._exit(0)
         self._command.run_again()

@@ -187,7 +187,8 @@ class PageRun:
         start = re.search(r"^ExecStart=\S*varve (.*)$", block.text.replace("\\\n", " "), re.M)
         if not start:
             raise Failure("an `ini` block must be a systemd unit that starts varve")
-        for problem in reference.Program(self.options.varve).unknown_words(start[1]):
+        program = reference.Program(self.options.varve)
+        for problem in program.unknown_words(start[1], self.options.allow_hidden):
             self.fail(block.start, problem)
         self.ran += 1
         if self.shell.run("systemd-analyze verify --man=no basic.target")[0] == 0:
@@ -233,6 +234,8 @@ def parse_arguments():
     parser.add_argument("--guide", type=path, help="the program built from programs.py's output")
     parser.add_argument("--path", type=path, action="append", default=[],
                         help="a directory with the Python package or a loadable extension")
+    parser.add_argument("--allow-hidden", action="store_true",
+                        help="a unit may have options that have become the default")
     parser.add_argument("--no-skip", action="store_true", help="a skipped block is a failure")
     return parser.parse_intermixed_args()
 

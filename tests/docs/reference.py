@@ -28,7 +28,12 @@ class Program:
                 env=os.environ | {"COLUMNS": "100"}).stdout
         return self.texts[verb]
 
-    def unknown_words(self, arguments):
+    def accepts(self, verb, option):
+        """Without its operands, the command does nothing."""
+        done = subprocess.run([self.varve, verb, option], capture_output=True, text=True)
+        return done.returncode == 64 and "unknown option" not in done.stderr
+
+    def unknown_words(self, arguments, allows_hidden=False):
         """Yields a message for the verb and for each long option that the help does not know."""
         verb = arguments.split()[0]
         if not re.fullmatch(r"[a-z]+", verb):
@@ -37,7 +42,8 @@ class Program:
             yield f"varve has no command `{verb}`"
             return
         for option in re.findall(r"(?<!\S)--[a-z][\w-]*", re.split(r" [|;&>]", arguments)[0]):
-            if not re.search(rf"{option}(?![\w-])", self.help(verb)):
+            is_listed = re.search(rf"{option}(?![\w-])", self.help(verb))
+            if not is_listed and not (allows_hidden and self.accepts(verb, option)):
                 yield f"`varve {verb}` has no option {option}"
 
 

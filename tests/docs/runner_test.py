@@ -35,6 +35,7 @@ class WithRoot(unittest.TestCase):
 
     def run_page(self, text, update=False):
         options = argparse.Namespace(varve=VARVE, root=self.root, update=update, guide=None,
+                                     allow_hidden=False,
                                      path=[self.root / "modules"], python=sys.executable)
         self.page("", "modules/varve.py")
         (self.root / "sample").mkdir()

@@ -34,7 +34,9 @@ class Wheel(ArchiveTest):
         self.assertRaises(varve.Error, store.log(strict=True).to_pandas)
 
     def test_a_result_keeps_integers_and_bytes_exact(self) -> None:
-        frame = STORE.sql("values ((1 << 62) + 1, x'6100', 1), (null, null, 'a')").to_pandas()
+        result = STORE.sql("values ((1 << 62) + 1, x'6100', 1), (null, null, 'a')")
+        with self.assertWarnsRegex(UserWarning, "column3 has the type VARCHAR"):
+            frame = result.to_pandas()
         self.assertEqual(list(frame.iloc[0]), [2**62 + 1, b"a\0", "1"])
         self.assertEqual(list(frame.iloc[1].isna()), [True, True, False])
         self.assertEqual(STORE.sql("select 1, 2 where 0").to_pandas().shape, (0, 2))

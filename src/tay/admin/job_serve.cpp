@@ -34,7 +34,6 @@ bool starts_jobs(ServerRank rank) { return rank >= ServerRank::for_worker; }
 Result<std::unique_ptr<JobStore>> open_or_create_v2(io::FileSystem& files, const std::string& path,
                                                     const model::JobService& service,
                                                     JobStoreOptions options) {
-  options.format_version = 2;
   const bool is_new = !files.identity_of(io::join(path, std::string(k_current_name))) &&
                       !files.identity_of(io::join(path, std::string(k_store_name)));
   if (is_new) {

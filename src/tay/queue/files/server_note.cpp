@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "base/words.hpp"
 #include "io/small_file.hpp"
 #include "io/take_after.hpp"
 #include "tay/codec/layout.hpp"
@@ -25,7 +26,7 @@ constexpr std::uint64_t k_max_server_note_bytes = 65'536;
 std::vector<std::string> noted_option_names() {
   std::vector<std::string> out;
   for (const OptionSpec& spec : option_specs()) {
-    if ((' ' + std::string(spec.verbs) + ' ').contains(" job ") && spec.name != "retention") {
+    if (base::lists_word(spec.verbs, "job") && spec.name != "retention") {
       out.emplace_back(spec.name);
     }
   }
@@ -74,7 +75,10 @@ std::unexpected<Error> no_server_note(const io::Directory& root) {
 Result<void> write_server_note(io::Directory& root, std::string_view token,
                                const ServerNote& note) {
   const std::string text = server_note_text(token, note);
-  return stored_server_note(root) == text ? Result<void>() : store_server_note(root, text);
+  if (stored_server_note(root) == text) {
+    return {};
+  }
+  return store_server_note(root, text);
 }
 
 Result<ServerNote> read_server_note(const io::Directory& root, std::string_view token) {

@@ -204,8 +204,11 @@ Result<Json> JobProtocol::change_jobs(Request& request) {
   std::uint64_t continuing = 0;
   std::uint64_t still_running = 0;
   const auto change_one = [&](JobEngine::Index index) -> Result<void> {
+    if (only_count && cancels) {
+      return {};
+    }
     if (only_count) {
-      return cancels ? Result<void>() : engine_.check_function_has_ended(index);
+      return engine_.check_function_has_ended(index);
     }
     if (!stops) {
       return cancels ? engine_.cancel(index) : engine_.retry_on_request(index);

@@ -8,6 +8,8 @@
 #include "io/access.hpp"
 #include "io/hard_link.hpp"
 #include "io/modified_time.hpp"
+#include "io/publish.hpp"
+#include "io/take_after.hpp"
 #include "io/warn.hpp"
 #include "kladde/document/heap.hpp"
 #include "kladde/read/reader.hpp"
@@ -23,6 +25,46 @@ constexpr std::int64_t k_kept_fraction_ns = 1'470'300;
 constexpr std::string_view k_earlier_mark = "varve:earlier";
 
 std::string earlier_name(const std::string& name) { return "." + name + ".earlier"; }
+
+std::string staged_copy_name(const std::string& name) { return earlier_name(name) + ".tmp"; }
+
+// Where the time cannot be set, the mark is the only sign.
+void set_kept_time(io::File& file, const io::FileIdentity& document) {
+  std::ignore = io::set_modified_time(
+      file, document.modified_ns / k_second_ns * k_second_ns + k_kept_fraction_ns);
+}
+
+Result<void> copy_as_earlier_file(io::Directory& directory, const std::string& name,
+                                  const io::File& document, const io::FileIdentity& identity) {
+  constexpr std::uint64_t k_max_piece_bytes = std::uint64_t{1} << 20;
+  VARVE_ASSIGN(auto staged, io::StagedFile::create(directory, staged_copy_name(name)));
+  VARVE_TRY(io::take_after(staged.file(), directory, name, io::MadeFor::writing));
+  base::Bytes piece;
+  for (std::uint64_t at = 0; at < identity.size_bytes; at += piece.size()) {
+    piece.resize(std::min(identity.size_bytes - at, k_max_piece_bytes));
+    VARVE_ASSIGN(const std::size_t got, document.read_at(piece, at));
+    if (got != piece.size()) {
+      return changed_while_read(document, at);
+    }
+    VARVE_TRY(staged.file().write_at(piece, at));
+  }
+  set_kept_time(staged.file(), identity);
+  return staged.publish(earlier_name(name), io::Replace::no_under_lock);
+}
+
+Result<void> link_or_copy(io::Directory& directory, const std::string& name, io::File& document) {
+  VARVE_ASSIGN(const io::FileIdentity identity, document.identity());
+  set_kept_time(document, identity);
+  VARVE_TRY(document.sync());
+  auto linked = io::hard_link(directory, name, directory, earlier_name(name));
+  if (linked) {
+    return directory.sync();
+  }
+  if (linked.error().system_errno == EEXIST) {
+    return linked;
+  }
+  return copy_as_earlier_file(directory, name, document, identity);
+}
 
 // False if the file is open for writing elsewhere.
 Result<bool> is_unwritten(io::File& earlier, const TypeTable& stored) {
@@ -63,6 +105,9 @@ std::string earlier_mark_of(const io::File& file) {
 
 Result<void> remove_earlier_file(io::Directory& directory, const std::string& name,
                                  const TypeTable& stored) {
+  if (directory.identity_of(staged_copy_name(name))) {
+    VARVE_TRY(directory.remove_file(staged_copy_name(name)));  // a conversion was killed
+  }
   const std::string kept = earlier_name(name);
   const auto found = directory.identity_of(kept);
   if (!found) {
@@ -92,13 +137,14 @@ Result<void> remove_earlier_file(io::Directory& directory, const std::string& na
 
 Result<void> keep_earlier_file(io::Directory& directory, const std::string& name,
                                io::File& document) {
-  VARVE_ASSIGN(const io::FileIdentity identity, document.identity());
-  // Where the time cannot be set, the mark is the only sign.
-  std::ignore = io::set_modified_time(
-      document, identity.modified_ns / k_second_ns * k_second_ns + k_kept_fraction_ns);
-  VARVE_TRY(document.sync());
-  VARVE_TRY(io::hard_link(directory, name, directory, earlier_name(name)));
-  return directory.sync();
+  auto kept = link_or_copy(directory, name, document);
+  if (!kept && kept.error().system_errno != EEXIST) {  // remove_earlier_file() has warned of that
+    io::warn(directory.path() + "/" + earlier_name(name),
+             "the document could not be kept as it was before its conversion, so a rollback needs "
+             "a backup: " +
+                 kept.error().message);
+  }
+  return kept;
 }
 
 Error with_rollback_advice(Error refusal, io::FileSystem& files, const std::string& path,

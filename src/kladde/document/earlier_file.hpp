@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // ".NAME.earlier": the document NAME as it was before its last conversion, which lets an older
-// program start again. It is a hard link to the old file, whose bytes stay as they are.
+// program start again. It is a hard link to the old file, whose bytes stay as they are, or a copy
+// where no link can be made.
 //
 // Somebody may run a program on that file, so it is deleted only with evidence that nobody has
 // written to it. Either of two signs is enough:
@@ -28,7 +29,8 @@ std::string earlier_mark_of(const io::File& file);
 Result<void> remove_earlier_file(io::Directory& directory, const std::string& name,
                                  const TypeTable& stored);
 
-// Durably gives `document`, the file `name`, its second name. Fails if that name is taken.
+// Durably keeps `document`, the file `name`, as its earlier file. Fails if that name is taken, and
+// also warns after any other failure.
 Result<void> keep_earlier_file(io::Directory& directory, const std::string& name,
                                io::File& document);
 

@@ -11,6 +11,7 @@
 #include "base/whole_number.hpp"
 #include "remote/address_rule.hpp"
 #include "remote/aws_signature.hpp"
+#include "remote/socket_guard.hpp"
 
 namespace varve::serve {
 
@@ -237,41 +238,6 @@ void set_credentials(CurlHandle& curl, const RemoteOptions& options, const std::
   }
 }
 
-// Applies an address rule to one transfer. A name can resolve differently each time, so only the
-// address of the socket counts.
-class SocketGuard {
- public:
-  Result<void> apply(CurlHandle& curl, const AddressRule& rule, const std::string& url) {
-    using Route = AddressRule::Route;
-    VARVE_ASSIGN(const Route route, rule.judge(origin_of(url)));
-    if (route != Route::as_usual) {
-      curl.set(CURLOPT_PROXY, route == Route::by_proxy ? rule.proxy.c_str() : "");
-      curl.set(CURLOPT_NOPROXY, "");
-    }
-    if (route == Route::checked) {
-      curl.set(CURLOPT_OPENSOCKETFUNCTION, &open_socket);
-      curl.set(CURLOPT_OPENSOCKETDATA, this);
-    }
-    return {};
-  }
-
-  bool has_refused_all() const { return has_refused_ && !has_allowed_; }
-
- private:
-  static curl_socket_t open_socket(void* self, curlsocktype /*purpose*/, curl_sockaddr* address) {
-    auto& guard = *static_cast<SocketGuard*>(self);
-    if (!is_public(address->addr)) {
-      guard.has_refused_ = true;
-      return CURL_SOCKET_BAD;
-    }
-    guard.has_allowed_ = true;
-    return ::socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
-  }
-
-  bool has_refused_ = false;
-  bool has_allowed_ = false;
-};
-
 // libcurl fails on an encoding that it does not know, and must be told before the transfer whether
 // to decode. A bucket is expected to send labels, and any other server compressions.
 std::expected<RemoteAnswer, RemoteFailure> transfer(CurlHandle& curl, const std::string& url,
@@ -285,7 +251,7 @@ std::expected<RemoteAnswer, RemoteFailure> transfer(CurlHandle& curl, const std:
     curl.set(CURLOPT_TIMEOUT_MS, static_cast<long>(options.total_timeout.count()));
     SocketGuard guard;
     if (options.address_rule != nullptr) {
-      if (auto allowed = guard.apply(curl, *options.address_rule, url); !allowed) {
+      if (auto allowed = guard.apply(curl, *options.address_rule, origin_of(url)); !allowed) {
         return std::unexpected(RemoteFailure{std::move(allowed).error()});
       }
     }

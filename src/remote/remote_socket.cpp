@@ -12,6 +12,7 @@
 #include "base/reasons.hpp"
 #include "remote/no_pipe_signal.hpp"
 #include "remote/remote_curl.hpp"
+#include "remote/socket_guard.hpp"
 
 namespace varve::serve {
 
@@ -41,7 +42,16 @@ std::expected<std::unique_ptr<RemoteSocket>, RemoteFailure> RemoteSocket::connec
   handle.prepare(origin, options);
   handle.set(CURLOPT_CONNECT_ONLY, 1L);
   handle.set(CURLOPT_HTTPPROXYTUNNEL, 1L);
+  SocketGuard guard;
+  if (options.address_rule != nullptr) {
+    if (auto allowed = guard.apply(handle, *options.address_rule, origin); !allowed) {
+      return std::unexpected(RemoteFailure{std::move(allowed).error()});
+    }
+  }
   const CURLcode code = handle.run([&] { return options.interrupted && options.interrupted(); });
+  if (guard.has_refused_all()) {
+    return std::unexpected(RemoteFailure{private_address_error(origin)});
+  }
   if (code != CURLE_OK) {
     return std::unexpected(code == CURLE_ABORTED_BY_CALLBACK
                                ? transport_failure(reasons::k_interrupted, "interrupted", false)

@@ -61,10 +61,7 @@ HostQueue::Reply HostQueue::put_question(const HttpCall& call, const Inquiry::Qu
                                          Inquiry& inquiry, const std::atomic<bool>& is_withdrawn) {
   Reply outcome;
   const auto ask = [&]() -> Result<bool> {
-    RemoteRequest request;
-    request.target = question.server.base_path + question.target;
-    request.headers.emplace("Accept-Encoding", "gzip");
-    request.max_bytes = k_max_stranger_answer_bytes;
+    RemoteRequest request = HostAccess::request_for(question);
     request.cancelled = &is_withdrawn;
     VARVE_ASSIGN(outcome.answer, call(request));
     if (const auto status = check_status(*outcome.answer);
@@ -94,19 +91,45 @@ Result<void> check_status(const RemoteAnswer& answer) {
   return std::unexpected(std::move(error));
 }
 
-HostQueue::HostQueue(RecordWorld& world, const AccountOptions& options, const RemoteOptions& remote,
-                     Patience patience)
-    : world_(world),
-      patience_(patience),
-      rule_{options.trusted_hosts, options.only_trusted, https_proxy()},
-      share_(options.share ? options.share : std::make_shared<HostShare>()) {
+HostAccess::HostAccess(const AccountOptions& options, const RemoteOptions& remote,
+                       std::function<bool()> interrupted)
+    : rule_{options.trusted_hosts, options.only_trusted, https_proxy()} {
   remote_.ca_file = remote.ca_file;
   remote_.first_pause = remote.first_pause;
   remote_.connect_timeout = remote.connect_timeout;
   remote_.read_timeout = remote.read_timeout;
   remote_.total_timeout = k_silences_per_answer * remote.read_timeout;
-  remote_.interrupted = [this] { return is_closing_.load(); };
+  remote_.interrupted = std::move(interrupted);
 }
+
+Result<RemoteOptions> HostAccess::options_for(const Inquiry::Question& question) const {
+  RemoteOptions options = remote_;
+  if (!rule_.trusts(question.server)) {
+    options.ca_file.clear();  // it would replace the authorities that strangers use
+  }
+  auto rule = std::make_shared<AddressRule>(rule_);
+  if (question.is_service) {
+    rule->trusted.push_back(question.server.authority());
+  }
+  VARVE_TRY(rule->judge(question.server.origin));
+  options.address_rule = std::move(rule);
+  return options;
+}
+
+RemoteRequest HostAccess::request_for(const Inquiry::Question& question) {
+  RemoteRequest request;
+  request.target = question.server.base_path + question.target;
+  request.headers.emplace("Accept-Encoding", "gzip");
+  request.max_bytes = k_max_stranger_answer_bytes;
+  return request;
+}
+
+HostQueue::HostQueue(RecordWorld& world, const AccountOptions& options, const RemoteOptions& remote,
+                     Patience patience)
+    : world_(world),
+      patience_(patience),
+      access_(options, remote, [this] { return is_closing_.load(); }),
+      share_(options.share ? options.share : std::make_shared<HostShare>()) {}
 
 HostQueue::~HostQueue() { is_closing_ = true; }
 
@@ -237,16 +260,7 @@ HostQueue::Host* HostQueue::next_host() {
 }
 
 Result<HttpCall> HostQueue::connect(const Inquiry::Question& question) const {
-  RemoteOptions options = remote_;
-  if (!rule_.trusts(question.server)) {
-    options.ca_file.clear();  // it would replace the authorities that strangers use
-  }
-  auto rule = std::make_shared<AddressRule>(rule_);
-  if (question.is_service) {
-    rule->trusted.push_back(question.server.authority());
-  }
-  VARVE_TRY(rule->judge(question.server.origin));
-  options.address_rule = std::move(rule);
+  VARVE_ASSIGN(const RemoteOptions options, access_.options_for(question));
   return world_.http_client(question.server, options);
 }
 

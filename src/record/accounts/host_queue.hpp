@@ -53,6 +53,24 @@ inline constexpr const char* k_listing_time_reason = "listing-time";
 // The error of any other status than 200.
 Result<void> check_status(const RemoteAnswer& answer);
 
+// How the hosts that strangers name are asked. Thread-safe.
+class HostAccess {
+ public:
+  // Of `remote`, only the pauses, the time limits, and for trusted hosts the certificates are used.
+  // No credential is.
+  HostAccess(const AccountOptions& options, const RemoteOptions& remote,
+             std::function<bool()> interrupted);
+
+  const RemoteOptions& limits() const { return remote_; }
+  // Fails if the rules for hosts forbid that server.
+  Result<RemoteOptions> options_for(const Inquiry::Question& question) const;
+  static RemoteRequest request_for(const Inquiry::Question& question);
+
+ private:
+  const AddressRule rule_;
+  RemoteOptions remote_;
+};
+
 // For one thread, which no call makes wait for the network.
 class HostQueue {
  public:
@@ -60,8 +78,7 @@ class HostQueue {
   // up a host that keeps refusing after each of its own short pauses.
   enum class Patience : std::uint8_t { full, bounded };
 
-  // The references outlive the object. Of `remote`, only the pauses, the time limits, and for
-  // trusted hosts the certificates are used. No credential is.
+  // The references outlive the object. `remote` is used as in HostAccess.
   HostQueue(RecordWorld& world, const AccountOptions& options, const RemoteOptions& remote,
             Patience patience = Patience::full);
   ~HostQueue();
@@ -131,9 +148,9 @@ class HostQueue {
 
   RecordWorld& world_;
   const Patience patience_;
-  const AddressRule rule_;
+  const HostAccess access_;
+  const RemoteOptions& remote_ = access_.limits();
   const std::shared_ptr<HostShare> share_;
-  RemoteOptions remote_;
   std::size_t unfinished_ = 0;
   std::atomic<bool> is_closing_ = false;
 

@@ -2,6 +2,7 @@
 """The part of database.py that weighs the indexes of `varve feed --app`.
 
 Two databases get the same posts and comments from one server. The peer has dropped those indexes.
+The first then gets a million labels, which hide a tenth of its accounts.
 """
 
 import json
@@ -22,6 +23,10 @@ INDEXED = ("post_created_at", "comment_created_at", "comment_subject_uri")
 # The page is chosen first: without an index, SQLite would otherwise count for every post.
 PAGE = """select p.uri, (select count(*) from active_comment c where c.subject_uri = p.uri) n
           from (select uri from active_post order by created_at desc limit 20) p"""
+LABELS = f"""with recursive n (i) as (select 0 union all select i + 1 from n where i < 999999)
+             insert into varve_labels (src, uri) select 'app',
+             case i % 2 when 0 then 'did:web:u' || (5 * i) || '.example.org'
+             else 'at://did:web:u' || (i % 9973) || '.example.org/{POST}/x' || i end from n"""
 
 
 def write_lexicons(folder: pathlib.Path) -> None:
@@ -56,6 +61,10 @@ def page_seconds(database: Any, server: Any) -> float:
     start = time.perf_counter()
     database.rows(PAGE)
     return time.perf_counter() - start
+
+
+def page_milliseconds(database: Any, server: Any) -> float:
+    return 1000 * statistics.median(page_seconds(database, server) for _ in range(3))
 
 
 def size_bytes(database: Any, server: Any) -> int:
@@ -99,8 +108,10 @@ def measure_page_indexes(report: Report, name: str, records: int, server: Any,
                 source.terminate()
         figures["size"] = [size_bytes(one, server) / 2**20 for one in databases], "MiB"
         figures["20 posts with their counts"] = [
-            1000 * statistics.median(page_seconds(one, server) for _ in range(3))
-            for one in databases], "ms"
+            page_milliseconds(one, server) for one in databases], "ms"
+        databases[0].run(LABELS)
+        report.note(f"page indexes, {name}, 20 posts with their counts, beside a million labels",
+                    page_milliseconds(databases[0], server), "ms")
     for figure, ((indexed, plain), unit) in figures.items():
         report.note(f"page indexes, {name}, {figure}", indexed, unit)
         report.note(f"page indexes, {name}, {figure}, without them", plain, unit)

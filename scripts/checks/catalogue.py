@@ -236,6 +236,7 @@ def tools() -> list[Part]:
         tool("clients", f"tests/clients/run {VARVE}", TOOL),
         tool("validator", f"tests/clients/lexicons/run {VARVE}", TOOL, needs_shared=True),
         tool("changes", f"tests/feed/node/run {VARVE}", TOOL),
+        tool("labeler", f"tests/feed/labeler/run {VARVE}", TOOL),
         tool("site", "scripts/site", PAGES),
         tool(
             "warm",

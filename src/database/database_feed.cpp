@@ -68,11 +68,16 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     } else {
       VARVE_TRY(commit(take_resyncs({})));
     }
-    while (session_.writer.authors.finish() || indexes_.is_busy()) {
+    bool has_waited = false;
+    // A labeler's last news come before it reports that it has caught up.
+    while (session_.writer.authors.finish() || indexes_.is_busy() ||
+           session_.followed.is_awaited() || session_.has_news_of_labels()) {
       sleep_interruptibly(base::k_interrupt_interval);
-      VARVE_TRY(session_.writer.authors.has_news() ? commit({}) : share_session());
+      VARVE_TRY(has_other_news() ? commit({}) : share_session());
+      has_waited = true;
     }
-    return {};
+    VARVE_TRY(has_waited ? commit({}) : Result<void>());  // for the labelers' cursors
+    return session_.followed.save_copy_if_due(true);
   }
 
  private:
@@ -196,6 +201,11 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     return session_.gaps.has_news() || lacking_histories_.has_news() || missed_.has_news(reached_);
   }
 
+  // From other sources than the archive.
+  bool has_other_news() const {
+    return session_.writer.authors.has_news() || session_.has_news_of_labels();
+  }
+
   // A pooler that is paused makes this wait.
   Result<void> share_session() {
     run_.counters.writing_since = DatabaseClock::now();
@@ -214,6 +224,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     VARVE_TRY(lacking_histories_.write(session_.gaps));
     VARVE_TRY(complete_stored_rows());
     VARVE_TRY(session_.writer.sweep(ended_resyncs));
+    VARVE_TRY(session_.write_labels(pending_));
     if (DatabaseClock::now() >= parent_search_at_) {
       VARVE_TRY(session_.writer.retry(WaitingRecords::Search::next_keys));
       parent_search_at_ = DatabaseClock::now() + k_parent_search_interval;
@@ -232,7 +243,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     }
     run_.counters.changes += static_cast<std::int64_t>(std::exchange(pending_, {}).count);
     run_.counters.open_resyncs = std::ssize(resyncs_);
-    return {};
+    return session_.followed.save_copy_if_due();
   }
 
   void report_health() {
@@ -270,8 +281,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     const auto now = DatabaseClock::now();
     const Database::Texts ended = take_resyncs(run_.options.resync_wait + (now - polled_at_));
     missed_.end_at_complete_time(reached_);
-    const bool is_due = !ended.empty() || has_news_of_gaps() ||
-                        session_.writer.authors.has_news() ||
+    const bool is_due = !ended.empty() || has_news_of_gaps() || has_other_news() ||
                         now - committed_at_ >= k_quiet_commit_interval;
     if ((is_due && !continues_after(commit(ended), State::failed)) ||
         !continues_after(share_session(), State::failed)) {

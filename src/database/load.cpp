@@ -81,7 +81,6 @@ Result<void> DatabaseLoad::fill(std::size_t table) {
   Database& database = session.database;
   const DatabaseLayout::Table& target = session.run.layout.tables[table];
   const std::int64_t before = session.run.counters.loaded;
-  session.writer.changes.see_new_table(target);
   VARVE_TRY(database.run("savepoint varve_load"));
   auto done =
       read_live_rows(table, true, [&](Rows some) { return database.insert(target, some, {}); });

@@ -108,6 +108,12 @@ Result<void> DatabaseSession::begin(const model::Cursor& stored, const model::Cu
   return writer.begin();
 }
 
+Result<void> DatabaseSession::write_labels(const PendingChanges& applied) {
+  VARVE_TRY(unlisted.write(applied));
+  VARVE_TRY(followed.write(applied));
+  return labels.remove_expired(run.options.labels);
+}
+
 Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
   VARVE_ASSIGN(const std::int64_t new_gaps, gaps.write());
   const std::size_t open_gaps = missed.open_gaps();

@@ -3,6 +3,7 @@
 // first, and the change feed then continues at the cursor that it returns.
 #pragma once
 
+#include "database/followed_labels.hpp"
 #include "database/gaps/decision.hpp"
 #include "database/gaps/missed_times.hpp"
 #include "database/interface/counters.hpp"
@@ -35,6 +36,11 @@ struct DatabaseSession {
                         run.counters.open_refusals};
   GapLedger gaps{database, run.layout};
   MissedTimes missed{database, run.layout, run.options};
+  LabelTable labels{database, run.layout, writer.changes, writer.authors};
+  UnlistedAccounts unlisted{database,    run.layout,
+                            run.options, labels,
+                            missed,      [this](const MissedSpan& span) { return pass(span); }};
+  FollowedLabels followed{database, run.layout, run.options, labels, unlisted, run.observer};
   std::set<std::string> reported = {};  // findings
   std::string place_version = {};       // SqlDialect::row_version of the stored cursor
   // By table, after set_up(): TableEntry::unchecked_until_us.
@@ -49,6 +55,9 @@ struct DatabaseSession {
   // Begins a transaction after set_up(), which moves the cursor. Fails if another client has
   // changed the `stored` one, or has renamed a table or a column.
   Result<void> begin(const model::Cursor& stored, const model::Cursor& reached);
+  // Brings varve_labels up to date, in a transaction that has applied these changes.
+  Result<void> write_labels(const PendingChanges& applied);
+  bool has_news_of_labels() const { return unlisted.has_news() || followed.has_news(); }
   // Ends the transaction, which has stored `cursor`.
   Result<void> commit(const model::Cursor& cursor);
   void report_invalid_if_due();

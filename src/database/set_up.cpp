@@ -4,7 +4,8 @@
 // 1. Plan the changes of the existing tables, or refuse the command.
 // 2. If anything is to be loaded, decide what the load may trust (load_plan.hpp).
 // 3. Change the existing tables. Where that locks their readers out, wait for a turn, and commit.
-// 4. In one transaction, create and load the new tables, reconcile, and store the cursor.
+// 4. In one transaction, create and load the new tables, reconcile, hide what the labels hide, and
+//    store the cursor.
 // 5. In short transactions, fill the new columns and apply the new rules (recheck.hpp).
 // 6. Add the indexes for pages of existing rows, or leave them to the feed (index_builder.hpp).
 
@@ -19,6 +20,7 @@
 #include "database/load_plan.hpp"
 #include "database/recheck.hpp"
 #include "database/schema/other_prefixes.hpp"
+#include "database/schema/views.hpp"
 #include "exports/export_target.hpp"
 
 namespace varve::database {
@@ -51,6 +53,7 @@ class DatabaseSetUp final : private FindingSink {
     VARVE_TRY(database_.begin());
     VARVE_TRY(layout_.prepare(database_));
     VARVE_TRY(read_place());
+    VARVE_TRY(refuse_abandoned_prefix(database_, options_));
     VARVE_TRY(plan_existing_tables());
     VARVE_TRY(database_.run("rollback"));
     return {};
@@ -73,12 +76,12 @@ class DatabaseSetUp final : private FindingSink {
   }
 
   Result<std::optional<model::Cursor>> prepare_tables() {
+    VARVE_TRY(refuse_abandoned_prefix(database_, options_));
     VARVE_TRY(open_status_times());
     VARVE_TRY(plan_existing_tables());
     VARVE_TRY(store_lexicons(session_));
     VARVE_TRY(report_tables());
     VARVE_TRY(mark_archive(database_, options_));
-    VARVE_TRY(warn_of_other_prefixes());
     if (session_.writer.delivered.exists() && !options_.notes_deliveries &&
         run_.counters.transactions == 0) {
       run_.observer.say(
@@ -124,8 +127,27 @@ class DatabaseSetUp final : private FindingSink {
         VARVE_TRY(update_view(table, plans_[at]));
         VARVE_TRY(release_readers());
       }
+      if (needs_[at] != Need::first_load) {
+        VARVE_ASSIGN(const bool has_locked, make_view_consult_labels(table));
+        VARVE_TRY(has_locked ? release_readers() : Result<void>());
+      }
     }
     return {};
+  }
+
+  // False if the view does so already.
+  Result<bool> make_view_consult_labels(const DatabaseLayout::Table& table) {
+    VARVE_ASSIGN(const bool is_needed, ignores_labels(database_, layout_, table.view));
+    if (!is_needed) {
+      return false;
+    }
+    VARVE_TRY(database_.lock_for_change({table.view}, {}));
+    VARVE_ASSIGN(const std::string warning,
+                 add_label_condition(database_, layout_, table.view, table.name));
+    if (!warning.empty() && run_.counters.said.insert(warning).second) {
+      run_.observer.warn(warning);
+    }
+    return true;
   }
 
   Result<void> update_view(const DatabaseLayout::Table& table, const TablePlan& plan) {
@@ -152,17 +174,29 @@ class DatabaseSetUp final : private FindingSink {
 
   Result<void> load_and_commit() {
     VARVE_TRY(session_.writer.begin());
+    std::vector<const DatabaseLayout::Table*> loaded;
     for (std::size_t at = 0; at < needs_.size(); ++at) {
+      const DatabaseLayout::Table& table = layout_.tables[at];
       if (needs_[at] != Need::first_load) {
-        VARVE_TRY(session_.writer.start(layout_.tables[at]));
+        VARVE_TRY(session_.writer.start(table));
+      } else {
+        session_.writer.changes.see_new_table(table);
+      }
+      if (needs_[at] == Need::first_load || run_.must_reconcile) {
+        loaded.push_back(&table);
       }
     }
+    VARVE_ASSIGN(const LabelState label_state, session_.labels.open());
+    VARVE_TRY(session_.followed.open(label_state));
     const bool loads = loads_all_ || has_need(Need::first_load);
     if (loads) {
       VARVE_TRY(load());
     }
     VARVE_ASSIGN(const InvalidTallies invalid, count_loaded_invalid(session_, plans_));
     VARVE_TRY(open_authors());
+    VARVE_TRY(session_.unlisted.open(label_state, loaded));
+    VARVE_TRY(session_.followed.see_loaded(loaded));
+    VARVE_TRY(session_.write_labels({}));
     // A waiting record may have an outdated verdict, which the check replaces first.
     if (!has_need(Need::new_columns)) {
       using Search = WaitingRecords::Search;
@@ -253,16 +287,6 @@ class DatabaseSetUp final : private FindingSink {
     return {};
   }
 
-  Result<void> warn_of_other_prefixes() {
-    VARVE_ASSIGN(const auto warnings, abandoned_prefix_warnings(database_, options_));
-    for (const std::string& warning : warnings) {
-      if (run_.counters.said.insert(warning).second) {
-        run_.observer.warn(warning);
-      }
-    }
-    return {};
-  }
-
   std::string filters() const {
     std::set<std::string> terms;
     for (const FilterTerm& term : options_.source.scan.predicate.terms) {
@@ -323,6 +347,7 @@ class DatabaseSetUp final : private FindingSink {
       // A waiting record has its values under the earlier names of the columns.
       if (exists && has_new_names_ && session_.writer.waiting.exists()) {
         plans_.back().need = Need::new_columns;
+        plans_.back().doubted_rows.clear();
         plans_.back().entry.forget_rules();  // so that the need outlasts a crash
       }
       needs_.push_back(plans_.back().need);
@@ -391,6 +416,7 @@ class DatabaseSetUp final : private FindingSink {
     VARVE_ASSIGN(plans_[at], layout_.plan(database_, layout_.tables[at]));
     VARVE_TRY(layout_.begin_plan(database_, layout_.tables[at], plans_[at]));
     VARVE_TRY(layout_.update_view(database_, layout_.tables[at], plans_[at]));
+    VARVE_TRY(make_view_consult_labels(layout_.tables[at]));  // SQLite's outlives its table
     VARVE_TRY(load_.fill(at));
     needs_[at] = Need::nothing;
     return add_page_indexes(session_, at, plans_[at]);

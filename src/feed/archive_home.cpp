@@ -13,7 +13,6 @@
 #include "io/access.hpp"
 #include "io/take_after.hpp"
 #include "jss/format.hpp"
-#include "jss/index/index_layout.hpp"
 #include "jss/lexicon/catalog.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/read/gap_notes.hpp"
@@ -45,12 +44,6 @@ Result<std::unique_ptr<io::File>> lock_if_present(const io::Directory& directory
   }
   VARVE_TRY(Result<void>(locked));
   return file;
-}
-
-// A new file takes its owner and mode from this one.
-std::string newest_segment(const io::Directory& directory) {
-  const auto segments = jss::list_segments(directory);
-  return segments && !segments->empty() ? segments->back().name : std::string();
 }
 
 // A backfill from further back than the default retention would expire as it arrives.
@@ -104,7 +97,7 @@ Result<std::unique_ptr<ArchiveHome>> ArchiveHome::open(serve::RecordWorld& world
     io::Directory& directory = *home->directory_;
     VARVE_ASSIGN(home->lock_, directory.open_file(k_feed_lock_name, io::OpenMode::create));
     VARVE_TRY(
-        io::take_after(*home->lock_, directory, newest_segment(directory), io::MadeFor::writing));
+        io::take_after(*home->lock_, directory, home->newest_segment(), io::MadeFor::writing));
     VARVE_TRY(home->lock_->lock(io::LockKind::exclusive));
     VARVE_TRY(directory.sync());
   }
@@ -162,6 +155,17 @@ Result<std::unique_ptr<StoreView>> ArchiveHome::open_view() const {
   return jss::format().open(world_.files, path(), {});
 }
 
+std::optional<std::int64_t> ArchiveHome::first_row_us() const {
+  const auto view = open_view();
+  const auto first = view ? serve::scan_marks(**view, {}, 1) : std::unexpected(view.error());
+  return first && !first->empty() ? std::optional(first->front().time_us) : std::nullopt;
+}
+
+std::string ArchiveHome::newest_segment() const {
+  const auto segments = jss::list_segments(*directory_);
+  return segments && !segments->empty() ? segments->back().name : std::string();
+}
+
 // Damage is left to the recorder, whose error starts the repair.
 Result<std::uint64_t> ArchiveHome::last_seq() const {
   const auto view = open_view();
@@ -189,9 +193,7 @@ Result<Settings> ArchiveHome::read_signs(ArchiveOrigin origin) const {
                jss::read_note_file(*directory_, jss::k_scope_note_name, k_max_note_bytes));
   const auto covered = serve::parse_covered_scope(text, UINT64_MAX);
   const serve::HistoryScope scope = covered ? covered->scope : serve::HistoryScope::of({});
-  Settings signs{.index = has_entry(jss::k_index_folder),
-                 .collections = scope.collections,
-                 .lists_accounts = !scope.accounts.names.empty()};
+  Settings signs{.collections = scope.collections, .lists_accounts = !scope.accounts.names.empty()};
   if (!recorded.collections.empty() || (recorded.filters.empty() && !recorded.source.empty())) {
     const auto& names = recorded.collections;
     signs.collections = {names.empty(), {names.begin(), names.end()}};
@@ -421,8 +423,7 @@ Result<void> ArchiveHome::store_lexicons(const std::string& text) const {
   if (stored && *stored == jss::with_checksum(text)) {
     return {};
   }
-  return jss::write_note_file(*directory_, jss::k_lexicon_note_name, text,
-                              newest_segment(*directory_));
+  return jss::write_note_file(*directory_, jss::k_lexicon_note_name, text, newest_segment());
 }
 
 Note ArchiveHome::note() const {
@@ -436,8 +437,7 @@ Result<void> ArchiveHome::change_note(const std::function<void(Note&)>& change) 
   write_copy(note_.settings);
   std::string text = note_text(note_);
   if (text != stored_text_) {
-    VARVE_TRY(
-        jss::write_note_file(*directory_, k_feed_note_name, text, newest_segment(*directory_)));
+    VARVE_TRY(jss::write_note_file(*directory_, k_feed_note_name, text, newest_segment()));
     stored_text_ = std::move(text);
   }
   return {};

@@ -9,6 +9,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -39,6 +40,10 @@ class ArchiveHome {
   const std::string& path() const { return options_.archive; }
   io::Directory& directory() const { return *directory_; }
   Result<std::unique_ptr<StoreView>> open_view() const;
+  // Nullopt if there is no row, or it cannot be read.
+  std::optional<std::int64_t> first_row_us() const;
+  // A new file takes its owner and mode from this one.
+  std::string newest_segment() const;
 
   Note note() const;
   // Durably stores the changed note. After a failure the change still applies in this run.

@@ -12,6 +12,7 @@
 #include "engine/files/swap_note.hpp"
 #include "engine/files/tree_walk.hpp"
 #include "io/access.hpp"
+#include "jss/read/label_note.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/server_directory.hpp"
 
@@ -44,7 +45,8 @@ bool describes_old_rows(const std::string& name) {
   const model::EntryKind kind = model::kind_of(jss::k_entries, name);
   const bool is_own = name.starts_with("varve-") || name.starts_with("seg_");
   return (kind == log || kind == cache || (kind == saved && is_own)) &&
-         !name.starts_with("varve-feed.") && name != k_damaged_folder;
+         !name.starts_with("varve-feed.") && name != k_damaged_folder &&
+         name != jss::k_label_note_name;
 }
 
 // Returns the names that it has moved.

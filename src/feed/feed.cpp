@@ -250,6 +250,7 @@ Result<void> run(serve::RecordWorld& world, FeedOptions options,
     VARVE_TRY(serve::StreamAddress::parse(url, unused));
   }
   VARVE_TRY(choose_tables(options));
+  counters.lexicon_fault = options.lexicon_fault ? 1 : 0;
   VARVE_TRY(apply_app_defaults(options));
   VARVE_TRY(check_refetch_request(options.record));
   std::erase_if(options.record.filters, [](const FilterTerm& term) { return term.name != "did"; });
@@ -258,6 +259,8 @@ Result<void> run(serve::RecordWorld& world, FeedOptions options,
       options.asked.database_lists_accounts || !options.record.did_file.empty();
   options.asked.fetches_history = options.record.history;
   options.database.notes_deliveries = options.record.history;
+  options.database.has_bluesky_history =
+      options.record.history && options.record.listed_collections.empty();
   options.database.source.path = options.archive;
   VARVE_TRY(check_filter(world, options));
 
@@ -265,7 +268,12 @@ Result<void> run(serve::RecordWorld& world, FeedOptions options,
   if (options.record.tick) {
     VARVE_ASSIGN(ticker, world.repeat(std::exchange(options.record.tick, nullptr)));
   }
-  return Supervisor(world, options, observer, counters).run();
+  VARVE_TRY(Supervisor(world, options, observer, counters).run());
+  // Nobody asks /healthz about such a run.
+  if (options.lexicon_fault && options.record.ends_by_itself()) {
+    return std::unexpected(*options.lexicon_fault);
+  }
+  return {};
 }
 
 }  // namespace varve::feed

@@ -347,11 +347,7 @@ bool GapKeeper::has_unread_order() {
 }
 
 // INT64_MAX if there is none, or it cannot be read.
-std::int64_t GapKeeper::first_row_us() const {
-  const auto view = home_.open_view();
-  const auto first = view ? serve::scan_marks(**view, {}, 1) : std::unexpected(view.error());
-  return first && !first->empty() ? first->front().time_us : INT64_MAX;
-}
+std::int64_t GapKeeper::first_row_us() const { return home_.first_row_us().value_or(INT64_MAX); }
 
 serve::RepairOrder GapKeeper::take_order() {
   // Nothing shows which rows an archive had before its first one.
@@ -431,7 +427,7 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
     count_open_gaps();
   }
   // If the list or the note cannot be written, the next start merely fetches them again.
-  if (!jss::set_gap_states(home_.directory(), states)) {
+  if (!jss::set_gap_states(home_.directory(), states, result.last_seq)) {
     return;
   }
   std::ignore = home_.change_note([&](Note& note) {

@@ -52,6 +52,7 @@ Round::Round(const Parts& parts)
       database_(options_.database),
       check_(world_, home_),
       gaps_(world_, home_, options_, check_, counters_),
+      labels_(world_, home_, options_, counters_),
       recorder_heartbeat_(counters_.record.heartbeat),
       maintenance_failures_(counters_.record.maintenance_failures) {
   const Settings settings = home_.note().settings;
@@ -79,6 +80,8 @@ Round::Round(const Parts& parts)
   record_.orders = &gaps_;
   record_.tick = [this] { watch_recorder(); };
   record_.synced_early = [this] { new_rows_.ring(); };
+  record_.filter_loaded = std::bind_front(&LabelKeeper::see_filter, &labels_);
+  database_.labels = &labels_;
   database_.new_rows = &new_rows_;
   database_.keeper = &gaps_;
   database_.first_start_us = home_.first_start_us;
@@ -175,10 +178,8 @@ void Round::expire_damaged_bytes_if_due() {
     return;
   }
   // The rows' times decide, because a wrong local clock must not remove them early.
-  const auto view = home_.open_view();
-  const auto first = view ? serve::scan_marks(**view, {}, 1) : std::unexpected(view.error());
-  if (first && !first->empty()) {
-    expire_damaged_bytes(directory, first->front().time_us);
+  if (const auto first_us = home_.first_row_us()) {
+    expire_damaged_bytes(directory, *first_us);
   }
 }
 
@@ -247,6 +248,7 @@ std::optional<PartFault> Round::run() {
     }
     // The recorder has ended by itself. The database may only now find that it has missed a time.
     gaps_.recorder_has_ended();
+    labels_.finish();
     try {
       const base::InterruptScope scope([this] { return is_over(); });
       do_upkeep();

@@ -11,6 +11,7 @@
 #include "feed/archive_home.hpp"
 #include "feed/author_lookup.hpp"
 #include "feed/gap_keeper.hpp"
+#include "feed/label_keeper.hpp"
 #include "feed/segment_check.hpp"
 
 namespace varve::feed {
@@ -58,6 +59,7 @@ class Round {
   SegmentCheck check_;
   GapKeeper gaps_;
   std::optional<AuthorLookup> authors_;
+  LabelKeeper labels_;
   base::Doorbell new_rows_;
 
   // The recorder has created or recovered the archive, so that the others may read it.

@@ -111,6 +111,8 @@ struct RecordOptions {
   // (archive/sync_schedule.hpp). `synced_early` is called after that, and must not wait.
   std::set<std::string, std::less<>> awaited_collections;
   std::function<void()> synced_early;
+  // May be null. It gets each new filter, before any row is recorded with it.
+  std::function<void(const std::vector<FilterTerm>& terms)> filter_loaded;
   RepairOrders* orders = nullptr;  // may be null; it outlives the run
 
   // Such a run has a caller who waits for it, so it reports faults that a service would wait out.

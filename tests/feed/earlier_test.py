@@ -75,6 +75,37 @@ class AnyDatabase:
         self.feed("--table", "posts", "--from", 1, archive=self.directory / "own")
         self.assertEqual(self.posts(), [("a", 7), ("c", 7)])
 
+    def ban_one_post(self):
+        """Returns the texts that the view shows before and after."""
+        before = self.db.rows("select text from active_posts order by 1")
+        self.db.run("insert into varve_labels (src, uri) select 'app', uri from posts "
+                    "where text = 'd'")
+        after = self.db.rows("select text from active_posts order by 1")
+        self.db.run("delete from varve_labels")
+        return [text for (text,) in before], [text for (text,) in after]
+
+    def test_the_views_consult_the_labels_and_keep_the_conditions_of_the_user(self):
+        self.load("exporter")
+        self.publish(EVENTS)
+        options = "--table", "posts", "--keep", "all"
+        for definition, shown in [
+            (None, ["d", "e", "edited", "f"]),
+            ("select t.* from posts t where text = 'd' or text = 'f' -- where", ["d", "f"]),
+            ("select p.text from posts as p left join accounts a on a.did = p.did "
+             "where p.text <> 'e' order by p.seq limit 9", ["d", "edited", "f"]),
+            ("select text from posts group by text", ["d", "e", "edited", "f"]),
+            ("select uri, did, text from posts where text = 'e' union "
+             "select uri, did, text from posts where text = 'd'", ["d", "e"]),
+        ]:
+            if definition:
+                self.db.run(f"drop view active_posts; create view active_posts as {definition}\n")
+            self.assertNotIn("labeled", self.feed(*options))
+            self.assertEqual(self.ban_one_post(), (shown, shown[1:]), definition)
+        self.db.run("drop view active_posts; "
+                    "create view active_posts as select text from posts union select 'z'")
+        self.assertIn("active_posts shows labeled rows", self.feed(*options))
+        self.assertEqual(self.db.rows("select count(*) from active_posts"), [(5,)])
+
     def load_lexicons_database(self):
         """Returns the options of a feed that keeps both of its tables."""
         self.load("lexicon")
@@ -124,6 +155,15 @@ class Sqlite(AnyDatabase, RecordTest):
 
 class Postgres(OnPostgres, AnyDatabase, RecordTest):
     DUMP, MODE_JSON = "postgres.sql", "mode_json::text"
+
+    def test_whoever_could_read_a_view_still_can(self):
+        self.load("exporter")
+        self.publish(EVENTS)
+        self.db.run("""create role publisher; alter view active_posts owner to publisher;
+                       grant select on posts, accounts to publisher;
+                       grant select (uri, action) on varve_rejected to publisher""")
+        self.feed("--table", "posts", "--keep", "all")
+        self.assertEqual(self.ban_one_post()[1], ["e", "edited", "f"])
 
     def test_another_condition_keeps_all_that_the_user_has_set_on_the_view(self):
         options = self.load_lexicons_database()

@@ -6,6 +6,13 @@ if(Python_EXECUTABLE AND TARGET varve_tool)
   varve_python_cases(feed.earlier feed/earlier_test.py ONE_ENTRY)
   varve_python_cases(feed.reconcile feed/reconcile_test.py ONE_ENTRY)
   varve_python_cases(feed.changes feed/changes_test.py)
+  varve_python_cases(feed.labels feed/labels_test.py)
+  # The cases that it shares with the test of a real labeler.
+  add_test(NAME feed.labels.any_labeler
+           COMMAND "${Python_EXECUTABLE}" -B "${PROJECT_SOURCE_DIR}/tests/feed/labels_test.py"
+                   -k test_it_follows_labels)
+  set_tests_properties(feed.labels.any_labeler PROPERTIES TIMEOUT 600
+                       FAIL_REGULAR_EXPRESSION "Ran 0 tests" ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
   varve_python_cases(feed.validation feed/validation_test.py)
   varve_python_cases(feed.incomplete_archive feed/incomplete_archive_test.py)
   varve_python_cases(feed.evolution feed/evolution_test.py)

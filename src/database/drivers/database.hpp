@@ -52,8 +52,9 @@ enum class SqlType : std::uint8_t {
 struct SqlColumn {
   std::string name;
   SqlType type = SqlType::text;
-  std::size_t field = 0;    // of the batches
-  bool is_retired = false;  // the lexicon no longer has its field
+  std::size_t field = 0;      // of the batches
+  bool is_retired = false;    // the lexicon no longer has its field
+  bool is_reference = false;  // to a record or an account
 };
 
 // Its first column identifies a row.
@@ -90,6 +91,7 @@ struct MissingParent {
 struct SqlDialect {
   std::string_view (*type)(SqlType);  // its name in `create table`
   std::string_view is_key;            // after a column: it equals one of for_keys()'s keys
+  std::string_view each_key;          // after `select`: a row for each of those keys
   std::string_view differs;           // an operator, for which null is a value
   std::string_view any_length;        // before the column of an index of long texts
   std::string_view repeated_texts;    // the same, if many rows may have one text
@@ -110,6 +112,7 @@ struct SqlDialect {
   std::string_view notify;            // the listeners of $1, at the commit; empty if it cannot
   std::string_view schemas_with;      // the other schemas that have the index $1
   std::string_view lacks_identity;    // a row if a publication would forbid deleting from $1
+  std::string_view readers_of;        // the quoted names of the other roles that may read $1
   std::string_view row_version;       // an expression that differs after another client's write
   bool changes_lock_readers = false;  // `alter table` does, until the commit
   bool replaces_views = false;        // and a view keeps the columns with which it was created

@@ -47,6 +47,7 @@ std::string_view postgres_type_name(SqlType type) {
 constexpr SqlDialect k_postgres_dialect{
     .type = postgres_type_name,
     .is_key = "= any($1::text[])",
+    .each_key = "unnest($1::text[])",
     .differs = "is distinct from",
     .any_length = "using hash",
     .repeated_texts = "using spgist",
@@ -81,6 +82,12 @@ constexpr SqlDialect k_postgres_dialect{
     .lacks_identity =
         "select 1 from pg_class where relreplident = 'd' and pg_has_role(relowner, 'usage') and "
         "oid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
+    .readers_of =
+        "select distinct case grantee when 0 then 'public' else grantee::regrole::text end "
+        "from pg_class c join pg_attribute on attrelid = c.oid, "
+        "aclexplode(coalesce(relacl, acldefault('r', relowner)) || attacl) "
+        "where privilege_type = 'SELECT' and grantee <> quote_ident(current_user)::regrole and "
+        "c.oid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
     .row_version = "xmin::text",
     .changes_lock_readers = true,
     .replaces_views = true};

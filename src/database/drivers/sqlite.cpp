@@ -44,6 +44,7 @@ std::string_view sqlite_type_name(SqlType type) {
 constexpr SqlDialect k_sqlite_dialect{
     .type = sqlite_type_name,
     .is_key = "= $1",
+    .each_key = "$1",
     .differs = "is not",
     .any_length = "",
     .repeated_texts = "",
@@ -70,6 +71,7 @@ constexpr SqlDialect k_sqlite_dialect{
     .notify = "",
     .schemas_with = "select $1 where 0",
     .lacks_identity = "select $1 where 0",
+    .readers_of = "select $1 where 0",
     .row_version = "0",
     .has_one_writer = true,
     .sorts_bytewise = true};

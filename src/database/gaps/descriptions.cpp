@@ -86,6 +86,12 @@ std::string describe_collection_pause(std::string_view collection, const MissedT
                       described_time(pause.since_us));
 }
 
+std::string describe_absence(const MissedTime& absence) {
+  return base::format(
+      "accounts that are back on the list stay hidden for lack of their events from {} to {}",
+      described_time(absence.since_us), described_time(absence.until_us));
+}
+
 std::string describe_account_pause(const MissedTime& pause) {
   return base::format("the archive recorded only some accounts from {} to {}",
                       described_time(pause.since_us), described_time(pause.until_us));

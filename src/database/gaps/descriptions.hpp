@@ -28,5 +28,7 @@ std::string describe_lost_events(std::int64_t since_us);
 // See ArchiveKeeper::pause_of() and account_pause().
 std::string describe_collection_pause(std::string_view collection, const MissedTime& pause);
 std::string describe_account_pause(const MissedTime& pause);
+// See unlisted_accounts.hpp.
+std::string describe_absence(const MissedTime& absence);
 
 }  // namespace varve::database

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "base/doorbell.hpp"
 #include "database/interface/archive_keeper.hpp"
 #include "database/interface/author_source.hpp"
+#include "database/interface/label_source.hpp"
 #include "store/change_feed.hpp"
 
 namespace varve::database {
@@ -55,8 +57,12 @@ struct DatabaseOptions {
   ArchiveKeeper* keeper = nullptr;
   // If set, its ring ends the wait between two polls of the archive. It outlives the run.
   base::Doorbell* new_rows = nullptr;
-  bool notes_deliveries = false;    // create the table of delivered_records.hpp
-  AuthorSource* authors = nullptr;  // if set, keep author_table.hpp; it outlives the run
+  bool notes_deliveries = false;     // create the table of delivered_records.hpp
+  AuthorSource* authors = nullptr;   // if set, keep author_table.hpp; it outlives the run
+  LabelSource* labels = nullptr;     // if set, keep followed_labels.hpp; it outlives the run
+  std::set<std::string> labelers;    // the values of --labeler; if empty, the stored ones apply
+  bool is_on_bluesky = false;        // so Bluesky's labeler may be followed by default
+  bool has_bluesky_history = false;  // the tables of Bluesky's types get earlier records too
   // If set, each connection calls it once the database has accepted the tables, before any load.
   // `have_changed`: a table or a column is new, or a table was dropped.
   std::function<void(std::span<const KeptTable> tables, bool have_changed)> report_tables;

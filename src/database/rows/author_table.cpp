@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <utility>
 
 #include "base/format.hpp"
@@ -20,10 +21,13 @@ namespace {
 
 constexpr std::string_view k_authors_table = "authors";
 constexpr std::string_view k_author_checks_table = "varve_author_checks";
+constexpr std::string_view k_author_bans_table = "varve_author_bans";
 
 constexpr std::chrono::microseconds k_author_fresh_time = std::chrono::minutes(10);
 // A day less than a week, for a queue or an outage.
 constexpr std::chrono::microseconds k_author_check_interval = std::chrono::days(6);
+// Shorter than the pause between two commits of a quiet feed.
+constexpr std::chrono::microseconds k_label_search_interval = std::chrono::seconds(4);
 // It doubles with each attempt, to about six hours.
 constexpr std::chrono::microseconds k_first_author_pause = std::chrono::seconds(10);
 constexpr int k_max_author_pause_doublings = 11;
@@ -86,6 +90,9 @@ Result<void> AuthorTable::open(AuthorSource* source, bool has_loaded) {
                                    "did text primary key, due_us bigint not null, asked_us bigint "
                                    "not null default 0, attempts integer not null default 0",
                                    "(due_us)"));
+  bans_ = layout_.own(k_author_bans_table);
+  VARVE_TRY(layout_.prepare_own(database_, k_author_bans_table, "did text primary key",
+                                "(did) where did = ''"));
   exists_ = true;
   VARVE_ASSIGN(const auto deleted,
                database_.run(base::format("select did from {} c where not exists (select 1 from {} "
@@ -147,6 +154,14 @@ void AuthorTable::see_accounts(const PendingAccounts& accounts) {
   if (exists_) {
     for (const auto& [did, account] : accounts) {
       note_did(changed_, did);
+    }
+  }
+}
+
+void AuthorTable::see_labels(std::span<const std::string> subjects) {
+  if (exists_) {
+    for (const std::string& subject : subjects) {
+      note_did(changed_, subject);
     }
   }
 }
@@ -245,7 +260,7 @@ Result<void> AuthorTable::add_ahead_of(const Table& table, std::span<const SqlRo
   return add_rows(dids);
 }
 
-// Of these accounts, those that are hidden or have no row.
+// Of these accounts, those that are hidden or labeled, or have no row.
 Result<void> AuthorTable::remove_absent(const Database::Texts& dids) {
   std::vector<std::string> has_rows{"1 = 0"};
   for (const Table& table : layout_.tables) {
@@ -254,10 +269,17 @@ Result<void> AuthorTable::remove_absent(const Database::Texts& dids) {
                                       base::in_quotes(table.name)));
     }
   }
+  const std::string is_author = base::join(has_rows, " or ");
+  const std::string is_labeled = layout_.is_labeled("c.did");
+  VARVE_TRY(database_.for_keys(
+      with_keys(base::format("insert into {} select did from {} c where ({}) and {} and", bans_,
+                             checks_, is_author, is_labeled)) +
+          " on conflict do nothing",
+      dids));
   const std::string remove =
-      with_keys(base::format("delete from {} as c where (not ({}) or "
+      with_keys(base::format("delete from {} as c where (not ({}) or {} or "
                              "exists (select 1 from {} a where a.did = c.did and a.hidden)) and",
-                             checks_, base::join(has_rows, " or "), layout_.own("accounts")));
+                             checks_, is_author, is_labeled, layout_.own("accounts")));
   VARVE_ASSIGN(const auto absent, database_.for_keys(remove + " returning did", dids));
   VARVE_ASSIGN(const auto kept,
                change_each(with_keys("delete from " + authors_ + " where"), absent));
@@ -269,7 +291,24 @@ Result<void> AuthorTable::remove_absent(const Database::Texts& dids) {
   return {};
 }
 
+Result<void> AuthorTable::search_labels_if_due() {
+  const std::int64_t time_us = now_us();
+  if (searched_us_ && std::abs(time_us - *searched_us_) < k_label_search_interval.count()) {
+    return {};
+  }
+  searched_us_ = time_us;
+  const std::string is_labeled = layout_.is_labeled("c.did");
+  for (const std::string& statement :
+       {base::format("select did from {} c where {}", checks_, is_labeled),
+        base::format("delete from {} as c where not {} returning did", bans_, is_labeled)}) {
+    VARVE_ASSIGN(const auto dids, database_.run(statement));
+    changed_.insert(dids.begin(), dids.end());
+  }
+  return {};
+}
+
 Result<void> AuthorTable::follow_changes() {
+  VARVE_TRY(search_labels_if_due());
   const std::int64_t time_us = now_us();
   Dids doubted = std::exchange(removers_, {});
   Dids due = std::exchange(writers_, {});

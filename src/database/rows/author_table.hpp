@@ -7,6 +7,9 @@
 //    a pause, so a failure or a crash needs no further care.
 // 3. Later transactions store the answers. A complete lookup makes the account due in six days.
 //
+// The application labels accounts without the exporter, so a search finds those every few seconds.
+// varve_author_bans lists the labeled accounts that have rows, so that their return is found too.
+//
 // Once the tables exist, an exporter without a source still does step 1.
 #pragma once
 
@@ -40,6 +43,7 @@ class AuthorTable {
   void see_records(const Table& table, std::span<const SqlRow> rows);
   void see_removals(const Table& table, std::span<const std::string> uris);
   void see_accounts(const PendingAccounts& accounts);
+  void see_labels(std::span<const std::string> subjects);
   // The rows that it has seen since the last write() were only checked again.
   void forget_writers() { writers_.clear(); }
   // Adds the authors ahead of their records, if a foreign key refers to them. The next write()
@@ -73,6 +77,7 @@ class AuthorTable {
   Result<void> add_checks(const Database::Texts& dids);
   Result<void> add_rows(const Database::Texts& dids);
   Result<void> remove_absent(const Database::Texts& dids);
+  Result<void> search_labels_if_due();
   Result<void> follow_changes();
   Result<Database::Texts> store(const AuthorAnswer& answer);
   Result<void> ask_due();
@@ -83,11 +88,13 @@ class AuthorTable {
   bool exists_ = false;
   std::string authors_;  // the quoted names
   std::string checks_;
+  std::string bans_;
 
   std::optional<bool> is_referenced_;  // by a foreign key, as of this transaction
   Dids writers_;
   Dids removers_;
   Dids changed_;  // by an event of their identity or status
+  std::optional<std::int64_t> searched_us_;
   std::size_t stored_answers_ = 0;
   std::int64_t next_due_us_ = 0;  // no account is due earlier
   std::int64_t last_due_us_ = INT64_MAX;

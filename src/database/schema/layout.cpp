@@ -76,7 +76,15 @@ void add_layout_column(DatabaseLayout::Table& table, const model::ChangeDecoder&
     table.validation_field = field;
     table.entry.rules = table.validation.digest;
     table.entry.effects = table.validation.effects;
+    table.entry.formats_version = k_formats_version;
     table.entry.hides = table.validation.hides;
+  }
+}
+
+void mark_references(DatabaseLayout::Table& table, const model::ChangeDecoder& decoder) {
+  const model::TableDefinition definition = decoder.definition();
+  for (SqlColumn& column : table.columns) {
+    column.is_reference = definition.fields.at(column.field).is_reference;
   }
 }
 
@@ -216,6 +224,7 @@ DatabaseLayout::DatabaseLayout(const store::ChangeFeed& feed, std::string prefix
       const auto at = static_cast<std::size_t>(source.decoder->schema().find(field));
       add_layout_column(table, *source.decoder, entries[at], at, false);
     }
+    mark_references(table, *source.decoder);
   }
 }
 
@@ -230,6 +239,7 @@ Result<void> DatabaseLayout::Table::take_columns(const model::ChangeDecoder& dec
     VARVE_ENSURE(at >= 0);
     add_layout_column(*this, decoder, column, static_cast<std::size_t>(at), new_name.empty());
   }
+  mark_references(*this, decoder);
   VARVE_ENSURE(entry.find(cid) != nullptr && columns.front().field == store::k_feed_uri);
   VARVE_ENSURE(retired == 0 || validation.hides);
   return {};
@@ -276,6 +286,17 @@ std::string DatabaseLayout::own_name(std::string_view name) const {
   return own_table_name(prefix_, name);
 }
 
+std::string DatabaseLayout::is_labeled(std::string_view subject) const {
+  return base::format("exists (select 1 from {} varve_label where varve_label.uri = {})",
+                      own(k_labels_table), subject);
+}
+
+// PostgreSQL reads far more pages for one test of both values.
+std::string DatabaseLayout::is_unlabeled(std::string_view alias) const {
+  return base::format("not {} and not {}", is_labeled(base::format("{}.uri", alias)),
+                      is_labeled(base::format("{}.did", alias)));
+}
+
 Result<bool> DatabaseLayout::has_own(Database& database, std::string_view name) const {
   return is_marked(database, own_name(name));
 }
@@ -288,6 +309,31 @@ Result<bool> DatabaseLayout::prepare_own(Database& database, std::string_view na
     VARVE_TRY(mark_table(database, table, index));
   }
   return is_new;
+}
+
+Result<void> DatabaseLayout::prepare_labels(Database& database) const {
+  // A ban of a handle would hide nothing, and one with a time in seconds would end at once.
+  constexpr std::int64_t k_min_expiry_us = 1'000'000'000'000'000;
+  const SqlDialect& dialect = database.dialect();
+  const std::string columns = base::format(
+      "src text not null, uri text not null constraint uri_is_a_did_or_a_record check (uri like "
+      "'did:%' or uri like 'at://did:%/%/%'), val text not null default '', expires_at {0} "
+      "constraint expires_at_is_in_microseconds check (expires_at between {1} and {2}), "
+      "noted_at {0}, primary key (uri, src, val)",
+      dialect.type(SqlType::time), base::format_runtime(dialect.time_of, k_min_expiry_us),
+      base::format_runtime(dialect.time_of, 1000 * k_min_expiry_us));
+  VARVE_ASSIGN(const bool is_new, prepare_own(database, k_labels_table, columns,
+                                              "(expires_at) where expires_at is not null"));
+  if (!is_new) {
+    return {};
+  }
+  // Whoever could use the views so far must be able to read the table that they now consult.
+  VARVE_ASSIGN(const auto readers,
+               database.run(std::string(dialect.readers_of), {own_name("varve_rejected")}));
+  for (const std::string& role : readers) {
+    VARVE_TRY(database.run(base::format("grant select on {} to {}", own(k_labels_table), role)));
+  }
+  return {};
 }
 
 Result<bool> DatabaseLayout::prepare(Database& database) const {
@@ -308,6 +354,7 @@ Result<bool> DatabaseLayout::prepare(Database& database) const {
   for (const auto& [name, columns, index] : fixed) {
     VARVE_ASSIGN(last_is_new, prepare_own(database, name, columns, index));
   }
+  VARVE_TRY(prepare_labels(database));
   // It has no key, because a rejected one may be too long for an index.
   VARVE_ASSIGN(const auto keyless, database.run(std::string(database.dialect().lacks_identity),
                                                 {sql_name(prefix_ + "varve_rejected")}));

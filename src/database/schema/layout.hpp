@@ -3,6 +3,7 @@
 //
 //   posts, likes...   the records; each has a view active_NAME
 //   accounts          handles and statuses
+//   varve_labels      the records and accounts that moderation hides; see label_table.hpp
 //   varve_place       the cursor, and the filters that it belongs to
 //   varve_columns     the columns that Varve fills; all others are the application's
 //   varve_lexicons    only with --app: the definitions of the tables; see app_tables.hpp
@@ -12,10 +13,12 @@
 //   varve_gaps        what the archive could not supply
 //   varve_gap_bounds  the ranges of those gaps, and whether the database had read them
 //   varve_status_times   see status_times.hpp
+//   varve_label_state, varve_label_checks   see followed_labels.hpp
+//   varve_unlisted    see unlisted_accounts.hpp
 //   varve_missed, varve_reached   see missed_times.hpp
 //   varve_delivered, varve_revisions   only after a history; see delivered_records.hpp
 //   varve_changes*    only with --changes; see change_table.hpp
-//   authors, varve_author_checks   only with --app; see author_table.hpp
+//   authors, varve_author_*   only with --app; see author_table.hpp
 //
 // A table is Varve's if it has Varve's index, which goes with the table if that is dropped.
 #pragma once
@@ -66,6 +69,7 @@ Result<void> mark_table(Database& database, const std::string& table, std::strin
 std::vector<ColumnEntry> offered_entries(const model::ChangeDecoder& decoder);
 
 inline constexpr std::string_view k_changes_table = "varve_changes";
+inline constexpr std::string_view k_labels_table = "varve_labels";
 inline constexpr std::string_view k_lexicons_table = "varve_lexicons";
 inline constexpr std::string_view k_waiting_table = "varve_waiting";
 // The reason of the error that ends a session after the statements of renaming.hpp have run.
@@ -101,6 +105,10 @@ class DatabaseLayout {
   // The quoted name of one of the fixed tables.
   std::string own(std::string_view name) const;
   std::string own_name(std::string_view name) const;  // without the quotes
+  // The condition that a label hides `subject`, which is an expression for a URI or a DID.
+  std::string is_labeled(std::string_view subject) const;
+  // The condition that no label hides a row of the table with this alias, nor its account.
+  std::string is_unlabeled(std::string_view alias) const;
 
   // These run in the caller's transaction. Errors: EEXIST for a name that the application uses;
   // invalid_argument if the database has a table or column that this layout would let go stale.
@@ -148,6 +156,7 @@ class DatabaseLayout {
   std::map<std::string, std::string> lexicons;  // the content of varve_lexicons, by key
 
  private:
+  Result<void> prepare_labels(Database& database) const;
   Result<TableEntry> read_entry(Database& database, const Table& table) const;
   // Writes only the lines that differ.
   Result<void> store_entry(Database& database, const Table& table, const TableEntry& entry) const;

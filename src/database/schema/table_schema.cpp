@@ -113,7 +113,23 @@ Result<TableEntry> DatabaseLayout::read_entry(Database& database, const Table& t
 
 Result<TablePlan> DatabaseLayout::plan(Database& database, const Table& table) const {
   VARVE_ASSIGN(const StoredTable stored, read_stored_table(database, prefix_, table));
-  return plan_table(stored, {table.name, table.view, table.entry, table.offered});
+  VARVE_ASSIGN(TablePlan plan,
+               plan_table(stored, {table.name, table.view, table.entry, table.offered}));
+  if (plan.need != TableNeed::nothing ||
+      stored.entry.formats_version >= table.entry.formats_version) {
+    return plan;
+  }
+  VARVE_ASSIGN(const auto keys,
+               database.run(base::format("select uri from {0} where {1} like '%not a valid at-uri' "
+                                         "or {1} like '%not a valid datetime'",
+                                         base::in_quotes(table.name),
+                                         base::in_quotes(table.validation.column))));
+  if (!keys.empty()) {
+    plan.need = TableNeed::new_columns;
+    plan.doubted_rows.insert(keys.begin(), keys.end());
+    plan.entry.formats_version = stored.entry.formats_version;
+  }
+  return plan;
 }
 
 Result<void> DatabaseLayout::begin_plan(Database& database, const Table& table,
@@ -160,6 +176,7 @@ Result<void> DatabaseLayout::mark_filled(Database& database, const Table& table,
   }
   entry.rules = table.entry.rules;
   entry.effects = table.entry.effects;
+  entry.formats_version = table.entry.formats_version;
   entry.check.reset();
   entry.unchecked_until_us = plan.entry.unchecked_until_us;
   if (plan.defers_view) {
@@ -235,8 +252,8 @@ std::string DatabaseLayout::view_query(const Table& table, const std::string& re
   return base::format(
       "select t.* from {} t "
       "where not exists (select 1 from {} a where a.did = t.did and a.hidden) and not exists "
-      "(select 1 from {} r where r.uri = t.uri and r.action = 'delete'){}",
-      base::in_quotes(table.name), own("accounts"), own("varve_rejected"),
+      "(select 1 from {} r where r.uri = t.uri and r.action = 'delete') and {}{}",
+      base::in_quotes(table.name), own("accounts"), own("varve_rejected"), is_unlabeled("t"),
       table.validation.hides ? " and t." + base::in_quotes(reasons) + " is null" : "");
 }
 

@@ -6,10 +6,10 @@
 #include <set>
 #include <utility>
 
-#include "base/ensure.hpp"
 #include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "database/schema/layout.hpp"
+#include "database/schema/view_condition.hpp"
 
 namespace varve::database {
 
@@ -18,17 +18,54 @@ namespace {
 // PostgreSQL prints a view's own FROM like this, and indents that of a subquery further.
 constexpr std::string_view k_printed_from = "\n   FROM ";
 
-Result<void> change_sqlite_view(Database& database, const ViewChange& change) {
-  const std::string view = base::in_quotes(change.view);
-  Database::Texts triggers;
-  if (change.has_other_condition) {
-    VARVE_ASSIGN(triggers, sqlite_view_triggers(database, change.view));
-    VARVE_TRY(database.run("drop view if exists " + view));
-  }
-  VARVE_TRY(database.run(base::format("create view if not exists {} as {}", view, change.query)));
+struct StoredView {
+  std::string options;     // PostgreSQL's, as they follow the view's name
+  std::string definition;  // its query, or SQLite's whole statement; empty without a view
+};
+
+Result<StoredView> read_view(Database& database, const std::string& view) {
+  VARVE_ASSIGN(
+      const auto rows,
+      database.query(database.dialect().replaces_views
+                         ? "select 'with (' || nullif(array_to_string(reloptions, ', '), '') || "
+                           "')', pg_get_viewdef(oid) from pg_class where oid = "
+                           "to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))"
+                         : "select '', sql from sqlite_schema where type = 'view' and name = $1 "
+                           "collate nocase",
+                     {view}));
+  return rows.empty() ? StoredView() : StoredView{rows[0][0], rows[0][1]};
+}
+
+Result<void> replace_sqlite_view(Database& database, const std::string& view,
+                                 const std::string& statement) {
+  VARVE_ASSIGN(const auto triggers, sqlite_view_triggers(database, view));
+  VARVE_TRY(database.run("drop view if exists " + base::in_quotes(view)));
+  VARVE_TRY(database.run(statement));
   for (const std::string& trigger : triggers) {
     VARVE_TRY(database.run(trigger));
   }
+  return {};
+}
+
+Result<void> change_sqlite_view(Database& database, const ViewChange& change) {
+  const std::string statement = base::format("create view if not exists {} as {}",
+                                             base::in_quotes(change.view), change.query);
+  if (change.has_other_condition) {
+    return replace_sqlite_view(database, change.view, statement);
+  }
+  VARVE_TRY(database.run(statement));
+  return {};
+}
+
+Result<void> redefine_view(Database& database, const std::string& view, const StoredView& wanted) {
+  if (database.dialect().replaces_views) {
+    VARVE_TRY(database.run(base::format("create or replace view {} {} as {}", base::in_quotes(view),
+                                        wanted.options, wanted.definition)));
+    return {};
+  }
+  VARVE_TRY(replace_sqlite_view(database, view, wanted.definition));
+  // SQLite checks the names in a view only when that is used.
+  VARVE_TRY(database.run("select 1 from " + base::in_quotes(view) + " limit 0"));
   return {};
 }
 
@@ -53,14 +90,8 @@ Result<void> free_restored_names(Database& database, const ViewChange& change,
 // `names` has the view's name for each added column. Returns the error for which it stays as it is.
 Result<std::optional<Error>> replace_postgres_view(Database& database, const ViewChange& change,
                                                    const Database::Texts& names) {
-  VARVE_ASSIGN(
-      const auto stored,
-      database.query("select 'with (' || nullif(array_to_string(reloptions, ', '), '') || ')', "
-                     "pg_get_viewdef(oid) from pg_class where oid = quote_ident($1)::regclass",
-                     {change.view}));
-  VARVE_ENSURE(stored.size() == 1);
-  const std::string& options = stored[0][0];
-  const std::string& definition = stored[0][1];
+  VARVE_ASSIGN(const StoredView stored, read_view(database, change.view));
+  const std::string& definition = stored.definition;
   const std::size_t from = std::min(definition.find(k_printed_from), definition.size());
   const std::string source = change.has_other_condition
                                  ? change.query.substr(change.query.find(" from "))
@@ -73,11 +104,10 @@ Result<std::optional<Error>> replace_postgres_view(Database& database, const Vie
       added += base::format(", {}{} as {}", alias, base::in_quotes(change.added_columns[at]),
                             base::in_quotes(names[at]));
     }
-    const auto replace = [&]() -> Result<void> {
-      VARVE_TRY(database.run(base::format("create or replace view {} {} as {}{}{}",
-                                          base::in_quotes(change.view), options,
-                                          definition.substr(0, from), added, source)));
-      return {};
+    const auto replace = [&] {
+      return redefine_view(
+          database, change.view,
+          {stored.options, base::format("{}{}{}", definition.substr(0, from), added, source)});
     };
     VARVE_ASSIGN(refusal, try_if_allowed(database, replace));
     if (!refusal) {
@@ -133,6 +163,35 @@ Result<std::string> change_view(Database& database, const ViewChange& change) {
   VARVE_TRY(database.run(
       base::format("create view {} as {}", base::in_quotes(change.view), change.query)));
   return "";
+}
+
+Result<bool> ignores_labels(Database& database, const DatabaseLayout& layout,
+                            const std::string& view) {
+  VARVE_ASSIGN(const StoredView stored, read_view(database, view));
+  return !stored.definition.empty() &&
+         !mentions_table(stored.definition, layout.own_name(k_labels_table));
+}
+
+Result<std::string> add_label_condition(Database& database, const DatabaseLayout& layout,
+                                        const std::string& view, const std::string& table) {
+  VARVE_ASSIGN(const StoredView stored, read_view(database, view));
+  const auto condition = [&](std::string_view alias) { return layout.is_unlabeled(alias); };
+  for (const std::string& definition : with_condition(stored.definition, table, condition)) {
+    const auto replace = [&] {
+      return redefine_view(database, view, {stored.options, definition});
+    };
+    VARVE_ASSIGN(const auto refusal, try_if_allowed(database, replace));
+    if (!refusal) {
+      return "";
+    }
+    if (refusal->system_errno == EACCES) {
+      return std::unexpected(*refusal);  // a grant is all that it takes
+    }
+  }
+  return base::format(
+      "your definition of the view {} shows labeled rows, and the feed cannot extend it; add this "
+      "condition for each row t of {}: {}",
+      view, table, condition("t"));
 }
 
 Result<Database::Texts> viewed_columns(Database& database, const std::string& view,

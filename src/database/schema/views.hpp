@@ -5,6 +5,8 @@
 // triggers, only if its condition changes. PostgreSQL's is replaced by its own definition with the
 // added columns at the end. That keeps its owner, grants and comments, and the statement repeats
 // its options, which would otherwise be removed.
+//
+// A view that does not consult the labels, as one of release 0.9, gets that condition in addition.
 #pragma once
 
 #include <string>
@@ -13,6 +15,8 @@
 #include "database/drivers/database.hpp"
 
 namespace varve::database {
+
+class DatabaseLayout;
 
 struct ViewChange {
   std::string view;
@@ -26,6 +30,13 @@ struct ViewChange {
 // Runs in the caller's transaction, after the table has got the columns. Returns a warning if the
 // view could not get them all under their own names.
 Result<std::string> change_view(Database& database, const ViewChange& change);
+
+// Whether the view exists, and does not consult the labels.
+Result<bool> ignores_labels(Database& database, const DatabaseLayout& layout,
+                            const std::string& view);
+// Runs in the caller's transaction. Returns a warning if the view has to stay as it is.
+Result<std::string> add_label_condition(Database& database, const DatabaseLayout& layout,
+                                        const std::string& view, const std::string& table);
 
 // The columns of the table that the view reads, in the table's order.
 Result<Database::Texts> viewed_columns(Database& database, const std::string& view,

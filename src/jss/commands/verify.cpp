@@ -20,6 +20,7 @@
 #include "jss/read/block_reader.hpp"
 #include "jss/read/deep_verify.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "jss/read/label_note.hpp"
 #include "jss/read/newer_data.hpp"
 #include "jss/read/note_file.hpp"
 #include "jss/read/note_json.hpp"
@@ -376,9 +377,23 @@ std::string_view fault_of_note(std::string_view name, std::string_view text) {
              : "";
 }
 
+Result<std::string_view> fault_of_side_file(const io::Directory& directory,
+                                            const io::DirectoryEntry& entry) {
+  constexpr std::size_t k_max_bytes = std::size_t{64} << 20;
+  if (entry.name == k_label_note_name) {
+    VARVE_ASSIGN(const LabelNote note, read_label_note(directory));
+    return note.is_damaged
+               ? "the copy of the labels is damaged; the feed's next start writes it again from "
+                 "its database, and `varve repair` with --backups DIR puts it back"
+               : "";
+  }
+  VARVE_ASSIGN(const std::string text, read_note_file(directory, entry.name, k_max_bytes));
+  // A note of another size than listed was replaced or removed meanwhile.
+  return text.size() == entry.identity.size_bytes ? fault_of_note(entry.name, text) : "";
+}
+
 // A sector that the disk cannot read stops the archive's writers, so that is an error.
 Result<void> read_side_files(const Archive& log, FindingSink& findings) {
-  constexpr std::size_t k_max_bytes = std::size_t{64} << 20;
   const io::Directory& directory = *log.directory();
   for (const auto& entry : directory.list().value_or(std::vector<io::DirectoryEntry>())) {
     const model::EntryRule* const rule = model::rule_for(k_entries, entry.name);
@@ -386,16 +401,13 @@ Result<void> read_side_files(const Archive& log, FindingSink& findings) {
         rule->lifetime != model::SideLifetime::permanent) {
       continue;
     }
-    const auto text = read_note_file(directory, entry.name, k_max_bytes);
-    if (!text && model::is_unreadable(text.error())) {
-      return std::unexpected(text.error());
+    const auto fault = fault_of_side_file(directory, entry);
+    if (!fault && model::is_unreadable(fault.error())) {
+      return std::unexpected(fault.error());
     }
-    // A note of another size than listed was replaced or removed meanwhile.
-    if (text && text->size() == entry.identity.size_bytes) {
-      if (const std::string_view fault = fault_of_note(entry.name, *text); !fault.empty()) {
-        findings.add(
-            model::warning_finding("damaged-note", log.prefix() + entry.name, std::string(fault)));
-      }
+    if (fault && !fault->empty()) {
+      findings.add(
+          model::warning_finding("damaged-note", log.prefix() + entry.name, std::string(*fault)));
     }
   }
   return {};

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/bytes.hpp"
-#include "io/publish.hpp"
 #include "io/take_after.hpp"
 #include "jss/read/note_json.hpp"
 #include "varve/json.hpp"
@@ -30,11 +29,8 @@ Result<std::string> read_note_file(const io::Directory& directory, std::string_v
   return text;
 }
 
-Result<void> write_note_file(io::Directory& directory, std::string_view name, std::string_view text,
-                             std::string_view segment) {
-  if (name.ends_with(".json") && checksum_of_note(text) == NoteChecksum::absent) {
-    return write_note_file(directory, name, with_checksum(text), segment);
-  }
+Result<io::StagedFile> stage_note_file(io::Directory& directory, std::string_view name,
+                                       std::string_view segment) {
   const std::string staging = std::string(name) + ".tmp";
   if (auto removed = directory.remove_file(staging);
       !removed && removed.error().system_errno != ENOENT) {
@@ -43,6 +39,15 @@ Result<void> write_note_file(io::Directory& directory, std::string_view name, st
   VARVE_ASSIGN(auto staged, io::StagedFile::create(directory, staging));
   VARVE_TRY(io::take_after(staged.file(), directory, io::replaced_or(directory, name, segment),
                            io::MadeFor::reading));
+  return staged;
+}
+
+Result<void> write_note_file(io::Directory& directory, std::string_view name, std::string_view text,
+                             std::string_view segment) {
+  if (name.ends_with(".json") && checksum_of_note(text) == NoteChecksum::absent) {
+    return write_note_file(directory, name, with_checksum(text), segment);
+  }
+  VARVE_ASSIGN(auto staged, stage_note_file(directory, name, segment));
   VARVE_TRY(staged.file().write_at(base::as_bytes(text), 0));
   return staged.publish(name, io::Replace::yes);
 }

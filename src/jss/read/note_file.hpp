@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "io/publish.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::jss {
@@ -22,6 +23,10 @@ Result<std::string> read_note_file(const io::Directory& directory, std::string_v
 // A note whose name ends in ".json" is one object, and gets a checksum (note_json.hpp).
 Result<void> write_note_file(io::Directory& directory, std::string_view name, std::string_view text,
                              std::string_view segment);
+
+// The empty file that will replace such a note, for a caller who writes it in parts.
+Result<io::StagedFile> stage_note_file(io::Directory& directory, std::string_view name,
+                                       std::string_view segment);
 
 // A note that is a JSON object with a schema and two numbers.
 struct NumberNote {

@@ -34,6 +34,7 @@ inline constexpr model::EntryRule k_entries[] = {
                      model::SideLifetime::removable),
     model::side_file("varve-feed.json", model::SideRole::intent),
     model::side_file("varve-lexicons.json", model::SideRole::intent),
+    model::side_file("varve-labels.jsonl", model::SideRole::intent),
     // Directories: the damaged bytes that a feed keeps for a time, and a mirror's work.
     {"varve-damaged", model::EntryKind::saved, model::EntryRule::unchecked},
     model::side_file(".varve-mirror", model::SideRole::disposable),

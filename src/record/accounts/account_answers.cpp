@@ -140,7 +140,8 @@ Result<void> check_did_document(std::string_view body, std::string_view did) {
   return {};
 }
 
-Result<RemoteAddress> parse_did_document(std::string_view body, std::string_view did) {
+Result<RemoteAddress> parse_did_document(std::string_view body, std::string_view did,
+                                         const DidService& wanted) {
   jss::NoteJson reader;
   const auto json = reader.parse(body);
   if (!json || (*json)["id"].text() != did) {
@@ -148,8 +149,8 @@ Result<RemoteAddress> parse_did_document(std::string_view body, std::string_view
   }
   for (const jss::NoteValue& service : (*json)["service"].items()) {
     const std::string id = service["id"].text();
-    if ((id != "#atproto_pds" && id != std::string(did) + "#atproto_pds") ||
-        service["type"].text() != "AtprotoPersonalDataServer") {
+    if ((id != wanted.id && id != std::string(did).append(wanted.id)) ||
+        service["type"].text() != wanted.type) {
       continue;
     }
     auto address = RemoteAddress::parse(service["serviceEndpoint"].text());

@@ -26,8 +26,14 @@ bool is_plain_not_found(const RemoteAnswer& answer);
 bool is_absent_record(const RemoteAnswer& answer);
 
 Result<void> check_did_document(std::string_view body, std::string_view did);
-// The account's server, from its DID document.
-Result<RemoteAddress> parse_did_document(std::string_view body, std::string_view did);
+// The default is the account's own server.
+struct DidService {
+  std::string_view id = "#atproto_pds";
+  std::string_view type = "AtprotoPersonalDataServer";
+};
+// The address of that service, from the account's DID document.
+Result<RemoteAddress> parse_did_document(std::string_view body, std::string_view did,
+                                         const DidService& wanted = {});
 struct RepoStatus {
   std::string hiding;  // the status for which its records must not be shown; empty if they may
   std::string rev;     // empty if it states no valid one

@@ -67,6 +67,12 @@ Result<void> check_listable(const RecordOptions& options) {
 
 }  // namespace
 
+bool uses_bluesky_network(const AccountOptions& settled) {
+  const auto directory = RemoteAddress::parse(settled.plc);
+  return !settled.only_trusted && directory &&
+         canonical_host(directory->host) == RemoteAddress::parse(k_default_plc)->host;
+}
+
 Result<void> check_relay_lists(const AccountOptions& options, std::string_view collection) {
   if (collection.ends_with('*')) {
     return account_usage(

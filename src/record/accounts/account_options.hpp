@@ -20,4 +20,7 @@ Result<std::optional<AccountOptions>> settled_account_options(const std::vector<
 // A usage error unless the relay can list the accounts of this collection or prefix.
 Result<void> check_relay_lists(const AccountOptions& options, std::string_view collection);
 
+// Whether no stream is on loopback, and the directory is Bluesky's.
+bool uses_bluesky_network(const AccountOptions& settled);
+
 }  // namespace varve::serve

@@ -130,6 +130,9 @@ Result<void> FeedFilter::load() {
   }
   hash_ = std::move(hash);
   terms_ = std::move(predicate.terms);
+  if (options_.filter_loaded) {
+    options_.filter_loaded(terms_);
+  }
   return {};
 }
 

@@ -156,14 +156,31 @@ class FeedApplication {
     }
   }
 
-  // Only a fetch appends a version after its successor, and only if the archive lacks that.
-  void see_lost_archive(const ArchiveRows& rows) {
-    for (const auto& [seq, row] : rows) {
-      const auto found = truth_.versions.find(row.subject);
-      if (found != truth_.versions.end() && !losses.rows.empty() && !row.value.empty() &&
-          !has_value_from(found->second, version_before(found->second, row.time_us), row.value)) {
-        outdated_fetches_.emplace(row.subject, row.value);
+  // `bans` is as in LifeLabeler. The last commit was between the two times.
+  void judge_labels(const std::map<std::string, std::int64_t>& bans, std::int64_t since_us,
+                    std::int64_t until_us) {
+    const auto stored = run("select uri || ' ' || val from varve_labels");
+    for (const std::string& label : stored) {
+      VARVE_RULE(one_meaning, bans.contains(label) && bans.at(label) > since_us,
+                 "the database still has the label " + label);
+    }
+    for (const auto& [label, end_us] : bans) {
+      VARVE_RULE(loss_is_told, end_us <= until_us || std::ranges::count(stored, label) == 1,
+                 "the database lacks the label " + label);
+      if (end_us != 0 && end_us <= since_us) {
+        life_.note("expired label");
       }
+    }
+    const auto shown = run("select uri from active_posts");
+    for (const std::string& uri :
+         run("select uri from posts t where not exists "
+             "(select 1 from accounts a where a.did = t.did and hidden)")) {
+      const bool is_banned = std::ranges::any_of(stored, [&](const std::string& label) {
+        return label.starts_with(uri + ' ') || label.starts_with(Repositories::did_of(uri) + ' ');
+      });
+      VARVE_RULE(one_meaning, is_banned == (std::ranges::count(shown, uri) == 0),
+                 "the view and the labels disagree about " + uri);
+      life_.note(is_banned ? "labeled post" : "unlabeled post");
     }
   }
 
@@ -223,18 +240,15 @@ class FeedApplication {
       const bool is_fetched_again =
           has_lost_recorders_note && state_.deleted_in_gap.contains({subject, value});
       VARVE_RULE(told_beforehand,
-                 is_resent || (is_replayed && life_.meet_known_failure("replayed loss")) ||
-                     (is_fetched_again && life_.meet_known_failure("repeated fetch")),
+                 is_resent || (is_replayed && life_.excuse("replayed loss")) ||
+                     (is_fetched_again && life_.excuse("repeated fetch")),
                  std::format("the application has deleted {}, but '{}' is back", subject, value));
     } else if (deleted != state_.deleted.end() && value.empty() &&
                has_value_from(versions, first, deleted->second)) {
       life_.note("row stays deleted");
       return;
     }
-    VARVE_RULE(loss_is_told,
-               has_value_from(versions, first, value) ||
-                   (outdated_fetches_.contains({subject, value}) &&
-                    life_.meet_known_failure("fetch beside an unnoticed loss")),
+    VARVE_RULE(loss_is_told, has_value_from(versions, first, value),
                std::format("the tables have '{}' for {}, and not '{}' of event {}", value, subject,
                            versions[first].value, versions[first].event + 1));
   }
@@ -267,7 +281,6 @@ class FeedApplication {
   std::optional<ChangeConsumer> consumer_;
   State state_;
   std::optional<State> saved_;
-  std::set<std::pair<std::string, std::string>> outdated_fetches_;  // of the lost archives
 };
 
 }  // namespace varve::test

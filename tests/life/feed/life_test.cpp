@@ -12,6 +12,9 @@
 // With --history, the accounts have earlier records, and the stream's server often lacks events. No
 // gap may then stay open once the servers answer, although one listed account is gone for ever.
 //
+// With a labeler, varve_labels has exactly its bans, although it has outages and loses labels, and
+// the archive's copy of them is damaged.
+//
 // A rebuilt server has a bootstrap, and no event of the time before. The command then gains
 // --switch-source. Without a history, that time must stay an open gap.
 #include <gtest/gtest.h>
@@ -41,7 +44,7 @@ constexpr std::int64_t k_day_ns = 24 * 60 * k_minute_ns;
 
 // The simulated stream is slow, so only a busy feed's blocks have many rows. One with a history is
 // quiet too.
-enum class FeedKind : std::uint8_t { busy, quiet, with_history, with_lexicon };
+enum class FeedKind : std::uint8_t { busy, quiet, with_history, with_lexicon, with_labels };
 
 class FeedLife final : public ProductLife, private database::DatabaseObserver {
  public:
@@ -54,6 +57,7 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
     truth_.has_types = kind == FeedKind::with_lexicon;
     options_.urls = {"http://host"};
     options_.archive = app_.archive = k_feed_archive;
+    options_.asked.index = false;  // the archive's life has the index
     options_.record.threads = 1;
     options_.record.window_rows = 64;
     options_.record.notify = [this](const std::string& message) { say(message); };
@@ -74,6 +78,11 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
       options_.is_app = true;
       options_.record.accounts = AccountServers::options();
       options_.database.source.open.options["lexicon"] = app_.write_lexicon(0);
+    }
+    if (kind == FeedKind::with_labels) {
+      options_.database.labelers = {LifeLabeler::k_did};
+      options_.label_hosts.trusted_hosts = {LifeLabeler::k_host};
+      options_.label_hosts.only_trusted = true;
     }
     network_.server.has_key = !has_history;
     must(disk.add_directory("/data"));
@@ -102,6 +111,11 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
         {"lose listed rows", 0, step(&FeedLife::lose_listed_rows)},
         {"change lexicon", options_.is_app ? 14U : 0U, step(&FeedLife::change_lexicon)},
         {"add column", options_.is_app ? 2U : 0U, step(&FeedLife::add_column)},
+        {"label", has_labeler() ? 30U : 0U, step(&FeedLife::issue_labels)},
+        {"labeler outage", has_labeler() ? 4U : 0U, step(&FeedLife::run_without_labeler)},
+        {"reset labeler", has_labeler() ? 4U : 0U,
+         [this] { sometimes_during_a_run([this] { network_.labeler.reset(); }); }},
+        {"harm labels", has_labeler() ? 4U : 0U, step(&FeedLife::harm_labels)},
     };
   }
 
@@ -194,7 +208,7 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
           has_statuses && counters_->database.last_time_us > start_us &&
           counters_->record.history_pending == 0 &&
           counters_->record.missing_accounts <= 1 + truth_.stays_hidden &&  // one is gone
-          counters_->record.failed_accounts == 0 &&
+          counters_->record.failed_accounts == 0 && counters_->labels_behind_since_us == 0 &&
           (counters_->open_gaps == 0 || (network_.reach() != 0 && !lists));
       calm = is_calm ? calm + 1 : 0;
       return calm >= (counters_->open_gaps == 0 ? k_calm_naps : 4 * k_calm_naps);
@@ -209,6 +223,9 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
     VARVE_RULE(loss_is_told, listed == 0 || counters_->open_gaps != 0, "the metric hides a gap");
     note(listed == 0 ? "true tables" : "listed gap");
     app_.judge(counters_->database.last_time_us);
+    if (has_labeler()) {
+      app_.judge_labels(network_.labeler.bans(), start_us, environment.now_us());
+    }
     for (const std::string& name : disk.paths("/data")) {
       const bool is_note = name.starts_with(".feed.varve-") && !name.contains('/');
       const bool is_inside = name.starts_with("feed/") && !name.contains(".before-");
@@ -239,6 +256,9 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
   void say(const std::string& text) override {
     if (!text.starts_with("connected") && !text.starts_with("--keep")) {
       tell('[' + text + ']');
+    }
+    if (text.contains("from the archive's copy")) {
+      note("labels from the copy");
     }
   }
 
@@ -375,9 +395,6 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
     set_situation("damage", false);
   }
   void lose_archive() {
-    if (!segments().empty()) {
-      app_.see_lost_archive(read_archive(disk, k_feed_archive));
-    }
     if (one_in(2)) {
       std::ignore = disk.erase(k_feed_archive);
       disclaim_originals();
@@ -407,6 +424,27 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
     options_.database.choice.columns = {"*", "record"};
     settle();
     app_.use_records();
+  }
+
+  bool has_labeler() const { return !options_.database.labelers.empty(); }
+  void issue_labels() {
+    sometimes_during_a_run([this] {
+      for (std::uint64_t count = 1 + below(3); count != 0; --count) {
+        network_.labeler.issue();
+      }
+    });
+  }
+  void run_without_labeler() {
+    network_.labeler.is_up = false;
+    network_.labeler.issue();
+    run_for(4 + below(12));
+    network_.labeler.is_up = true;
+  }
+  void harm_labels() {
+    std::vector<DamageKind> kinds = k_all_damage;
+    std::erase(kinds, DamageKind::unreadable_sector);
+    damage(std::format("{}/varve-labels.jsonl", k_feed_archive), kinds);
+    set_situation("damage", false);
   }
 
   void run_on_full_disk() {
@@ -514,7 +552,8 @@ class FeedLife final : public ProductLife, private database::DatabaseObserver {
 };
 
 LifePlan feed_plan(const std::string& url, FeedKind kind = FeedKind::busy) {
-  constexpr std::array k_names{"feed", "quiet feed", "feed with a history", "feed with a lexicon"};
+  constexpr std::array k_names{"feed", "quiet feed", "feed with a history", "feed with a lexicon",
+                               "feed with labels"};
   return {.name = k_names.at(std::to_underlying(kind)),
           .make = [=](std::uint64_t seed) { return std::make_unique<FeedLife>(seed, url, kind); },
           .seeds = 16,
@@ -536,6 +575,7 @@ LifePlan rebuilt_feed_plan(FeedKind kind) {
 const LifeRegistration k_feed_life(feed_plan(""));
 const LifeRegistration k_quiet_feed_life(feed_plan("", FeedKind::quiet));
 const LifeRegistration k_feed_history_life(feed_plan("", FeedKind::with_history));
+const LifeRegistration k_feed_labels_life(feed_plan("", FeedKind::with_labels));
 const LifeRegistration k_feed_lexicon_life(feed_plan("", FeedKind::with_lexicon));
 
 TEST(FeedLife, KeepsTheTablesTrueWithSqlite) { run_lives(feed_plan("")); }
@@ -561,6 +601,14 @@ TEST(FeedLife, KeepsACopyThroughChangedLexiconsWithSqlite) {
       "kill",        "database's gap",    "restored database",  "live create",  "other create",
       "live update", "other update",      "live delete",        "other delete", "live hide",
       "live show",   "row becomes valid", "row becomes invalid"};
+  run_lives(plan);
+}
+
+TEST(FeedLife, KeepsTheLabelsTrueWithSqlite) {
+  LifePlan plan = feed_plan("", FeedKind::with_labels);
+  plan.seeds = 6;
+  plan.also = {"kill",          "lost archive", "restored database",   "labeled post",
+               "expired label", "reset cursor", "labels from the copy"};
   run_lives(plan);
 }
 

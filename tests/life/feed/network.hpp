@@ -7,6 +7,7 @@
 #include <list>
 
 #include "tests/life/archive/account_servers.hpp"
+#include "tests/life/feed/labeler.hpp"
 
 namespace varve::test {
 
@@ -16,6 +17,7 @@ class BusyNetwork final : public serve::RecordWorld {
       : RecordWorld(life.disk, life.environment),
         server(life, truth),
         accounts(life, truth),
+        labeler(life, truth),
         truth_(truth) {}
 
   // Each wait brings an event, so no stream is silent for as long as a second.
@@ -47,6 +49,9 @@ class BusyNetwork final : public serve::RecordWorld {
   std::expected<std::unique_ptr<serve::MessageStream>, serve::UpgradeFailure> connect(
       const serve::RemoteAddress& address, const serve::WebSocketClient::Request& request,
       const serve::RemoteOptions& remote) override {
+    if (address.host == LifeLabeler::k_host) {
+      return labeler.connect(request.target);
+    }
     if (!is_up) {
       return std::unexpected(serve::UpgradeFailure{outage().error()});
     }
@@ -66,7 +71,8 @@ class BusyNetwork final : public serve::RecordWorld {
   }
   Result<serve::HttpCall> http_client(const serve::RemoteAddress& address,
                                       const serve::RemoteOptions& remote) override {
-    return accounts.client(address, remote);
+    return address.host == LifeLabeler::k_host ? labeler.client(remote)
+                                               : accounts.client(address, remote);
   }
 
   // The index of the oldest event that the feed can get.
@@ -74,6 +80,7 @@ class BusyNetwork final : public serve::RecordWorld {
 
   LifeNetwork server;
   AccountServers accounts;
+  LifeLabeler labeler;
   bool is_up = true;
   bool has_database = true;
   std::uint64_t naps = 0;

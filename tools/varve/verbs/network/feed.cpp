@@ -11,6 +11,7 @@
 #include "cli/interrupt.hpp"
 #include "cli/open.hpp"
 #include "cli/remote_session.hpp"
+#include "feed/label_keeper.hpp"
 #include "model/table_names.hpp"
 #include "model/table_options.hpp"
 #include "record/record_world.hpp"
@@ -49,7 +50,18 @@ class FeedStatus final : public database::DatabaseObserver, private RecordStatus
  private:
   static constexpr std::size_t k_max_printed_findings = 10'000;
 
-  std::string_view problem() const override { return counters_.database.trouble(); }
+  std::string_view problem() const override {
+    const std::string_view trouble = counters_.database.trouble();
+    return trouble.empty() && counters_.lexicon_fault != 0
+               ? "the lexicons are not usable, so the stored ones apply"
+               : trouble;
+  }
+
+  // 0 stands for no time.
+  double seconds_since(std::int64_t time_us) const {
+    const auto age_us = static_cast<double>(session_.context().environment.now_us() - time_us);
+    return time_us == 0 ? 0 : std::max(0.0, age_us / 1e6);
+  }
 
   void add_metrics(serve::Metrics& metrics) const override {
     add_database_metrics(session_, counters_.database, metrics);
@@ -61,12 +73,11 @@ class FeedStatus final : public database::DatabaseObserver, private RecordStatus
         counters_.open_gaps);
     add("varve_feed_repairs_total", "Repairs and replacements of the archive.", counters_.repairs);
     metrics.add({"varve_feed_oldest_change_seconds",
-                 "The age of the oldest row of varve_changes; 0 without one.", [this] {
-                   const std::int64_t noted_us = counters_.database.oldest_change_us;
-                   const auto age_us =
-                       static_cast<double>(session_.context().environment.now_us() - noted_us);
-                   return noted_us == 0 ? 0 : std::max(0.0, age_us / 1e6);
-                 }});
+                 "The age of the oldest row of varve_changes; 0 without one.",
+                 [this] { return seconds_since(counters_.database.oldest_change_us); }});
+    metrics.add({"varve_feed_label_lag_seconds",
+                 "How far the slowest labeler's stream is behind; 0 while all are current.",
+                 [this] { return seconds_since(counters_.labels_behind_since_us); }});
     metrics.add({"varve_feed_healthy", "1 while /healthz answers 200.",
                  [this] { return status_.problem().empty() ? 1.0 : 0.0; }});
   }
@@ -163,8 +174,9 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
         "--accept-gaps needs --catch-up, because a service would hide all later gaps");
   }
   options.is_app = session.has("app");
+  VARVE_ASSIGN(const serve::AccountOptions hosts, account_options(session));
   if (options.record.history || options.is_app) {
-    VARVE_ASSIGN(options.record.accounts, account_options(session));
+    options.record.accounts = hosts;
     options.record.accounts->handle_resolver = session.arguments().value("handle-resolver");
   }
   if (session.has("handle-resolver") && !options.is_app) {
@@ -177,6 +189,7 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
   VARVE_ASSIGN(options.remote, serve::remote_options(credential_options(session)));
   VARVE_ASSIGN(options.database, table_options(session.arguments()));
   options.database.keeps_changes = session.has("changes");
+  VARVE_TRY(feed::choose_labels(options, session.arguments().values("labeler"), hosts));
   VARVE_TRY(read_destination(session, options));
   VARVE_ASSIGN(const Format* const format, archive_format(session));
   VARVE_ASSIGN(const Target target, target_of(session, *format, options.archive));
@@ -204,7 +217,8 @@ Json feed_report(const FeedCounters& counters, const std::string& url, const std
       .set("database_seq", database.last_seq.load())
       .set("repairs", counters.repairs.load())
       .set("open_gaps", counters.open_gaps.load())
-      .set("failed_authors", counters.failed_authors.load());
+      .set("failed_authors", counters.failed_authors.load())
+      .set("failed_labelers", counters.failed_labelers.load());
   return report;
 }
 
@@ -266,7 +280,8 @@ Result<int> keep_feed(Session& session) {
     return exit_code(Verdict::damaged);
   }
   const bool has_given_up = session.has("accept-gaps") && counters.open_gaps == 0;
-  return counters.record.failed_accounts != 0 && !has_given_up ? k_accounts_missing : k_done;
+  const bool lacks_accounts = counters.record.failed_accounts != 0 && !has_given_up;
+  return lacks_accounts || counters.failed_labelers != 0 ? k_accounts_missing : k_done;
 }
 
 std::vector<Option> options_of_feed() {
@@ -288,6 +303,10 @@ std::vector<Option> options_of_feed() {
       {"containing", "TEXT", "keep only rows whose text has this, ignoring case", 0, true},
       {"changes", "",
        "list each change of the views in the table varve_changes, until you drop that table"},
+      {"labeler", "DID|none|default",
+       "also hide what this moderation service takes down; none: not even Bluesky's, which is the "
+       "default for its own tables (stored)",
+       0, true},
       {"prefix", "TEXT", "put this before the name of every table and view"},
       {"archive", "DIR", "the archive (default: the SQLite file's path plus .archive)"},
       {"keep", "DURATION|SIZE",
@@ -305,8 +324,8 @@ std::vector<Option> options_of_feed() {
        "with a history: ask for this account's records again, and apply the differences", 0, true},
       {"handle-resolver", "URL",
        "--app: the service that confirms an author's handle (default: Bluesky's)"},
-      {"index", "", "index each sealed segment for fast lookups (stored)"},
-      {"no-index", "", "stop indexing (stored)"},
+      {"index", "", "index the sealed segments again, after --no-index (stored)"},
+      {"no-index", "", "do not index the sealed segments; queries are then slower (stored)"},
       {"catch-up", "", "stop once the database has caught up with the server"},
       {"accept-gaps", "", "--catch-up: try each open gap once more, and then stop listing it"},
       {"resync-wait", "DURATION",

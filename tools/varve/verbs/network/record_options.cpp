@@ -85,7 +85,7 @@ std::vector<Option> recorder_options() {
       {"plc", "URL", "the directory that names an account's server (default: Bluesky's)"},
       {"relay", "URL", "the relay that lists a collection's accounts (default: Bluesky's)"},
       {"trust-host", "HOST[:PORT]",
-       "ask this host for a history even if it is private or lacks https", 0, true},
+       "ask this host for a history or for labels even if it is private or lacks https", 0, true},
       {"max-accounts", "N", "refuse a history of more accounts than this (default 100000)"},
       {"since", "TIME", "--history, --refetch: fetch only the events from this time on"},
       {"until", "TIME", "--refetch: leave out the events from this time on that the archive has"},
@@ -93,7 +93,8 @@ std::vector<Option> recorder_options() {
        "remove the oldest segments beyond this age (7d) or total size (20G); default: keep all", 0,
        true},
       {"compact-every", "DURATION", "remove deleted and replaced records this often"},
-      {"index", "", "index each sealed segment for fast lookups, as `varve index` does"},
+      {.name = "index", .hidden = true},
+      {"no-index", "", "do not index the sealed segments; queries are then slower"},
       {"seal-size", "SIZE", "seal a segment at this size (default 64M, or a quarter of --keep)"},
       {"seal-age", "DURATION", "seal a segment at this age (default 1h, or a quarter of --keep)"},
       {.name = "compress", .hidden = true},
@@ -126,7 +127,7 @@ Result<serve::RecordOptions> record_options(const Session& session) {
   }
   options.allow_gap = session.has("allow-gap");
   options.switch_source = session.has("switch-source");
-  options.index = session.has("index");
+  options.index = !session.has("no-index");
   options.catch_up = session.has("catch-up");
   options.history = session.has("history");
   options.refetch = arguments.values("refetch");

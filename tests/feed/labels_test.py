@@ -1,0 +1,266 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The table varve_labels of `varve feed`, against a mock labeler. labeler/run has a real one."""
+
+import os
+import re
+import shutil
+import signal
+import unittest
+import unittest.mock
+import urllib.request
+
+from evolving import TEXT, OnPostgres
+from mock_labeler import SUBSCRIBE, message, stamp
+from moderated import LABELER, POST, AnyLabeler, Moderated
+from recording import varve, wait_until
+
+BLUESKY = "did:plc:ar7c4by46qjdydhdevvrndac"
+NOTE = "org.example.note"
+
+
+class AnyDatabase(AnyLabeler):
+    def members(self, *accounts):
+        path = self.directory / "members"
+        path.write_text("".join(f"{account.did}\n" for account in accounts))
+        return "--did-file", path
+
+    def test_one_insert_bans_an_author_until_it_is_deleted_or_expires(self):
+        self.lexicon(NOTE, {"text": TEXT})
+        for account in self.ada, self.bob:
+            account.put(NOTE, "a", {"text": account.did})
+        app = "--app", self.lexicons, "--table", "note"
+        self.feed(*app)
+        ban = f"insert into varve_labels (src, uri) values ('app', '{self.bob.did}')"
+        for end in "delete from varve_labels", f"update varve_labels set expires_at = {self.PAST}":
+            self.db.run(ban)
+            self.assertEqual(self.values("select text from active_note"), [self.ada.did])
+            self.feed(*app)
+            self.assertEqual(self.values("select did from authors"), [self.ada.did])
+            self.db.run(end)
+            self.feed(*app)
+            self.assertEqual(self.values("select count(*) from active_note"), [2])
+            self.assertEqual(self.values("select count(*) from authors"), [2])
+        for mistake in (ban.replace(self.bob.did, "bob.example.org"),
+                        ban + "; update varve_labels set expires_at = 1900000000"):
+            with self.assertRaisesRegex(Exception, "uri_is_a_did|expires_at"):
+                self.db.run(mistake)
+
+    def test_an_account_is_hidden_from_its_leaving_until_its_absence_is_fetched(self):
+        eve = self.network.add_account(self.server)
+        everyone = self.ada, self.bob, eve
+        feed = self.start(*self.command(), *self.members(*everyone))
+        feed.wait_for("connected")
+        for account, keys in zip(everyone, ["a", "bc", "e"], strict=True):
+            self.post(account, *keys)
+        wait_until(lambda: self.columns("active_posts"))
+        self.await_shown(feed, list("abce"))
+        self.changes()
+        self.members(self.ada)
+        feed.child.send_signal(signal.SIGHUP)
+        self.await_shown(feed, ["a"])
+        self.assertEqual(self.changes(),
+                         [("hide", self.bob.did, False), ("hide", eve.did, False)])
+        self.assertEqual(self.values("select count(*) from posts"), [4])
+        feed.stop()
+        self.bob.delete(POST, "b")
+        self.post(self.bob, "d")
+        eve.set_status("takendown")
+        self.post(self.ada, "f")
+        self.feed(*self.members(self.ada))
+        again, copy = self.new_database("again"), self.directory / "again.archive"
+        shutil.copytree(self.archive, copy)
+        self.feed(*self.members(self.ada), db=again, archive=copy)
+        self.assertEqual(self.shown(again), list("af"))
+        for where in {}, {"db": again, "archive": copy}:
+            self.feed(*self.members(*everyone), **where)
+            db = where.get("db", self.db)
+            self.assertEqual(self.shown(db), list("acdf"))
+            self.assertEqual(db.rows("select uri from varve_labels union all "
+                                     "select description from varve_gaps"), [])
+
+    def test_blueskys_labeler_is_asked_about_a_history_and_not_replayed(self):
+        labeler = self.add_labeler(BLUESKY)
+        stranger = self.network.add_account(self.server)
+        with self.network.unseen():
+            uris = [self.post(self.ada, f"k{number:03}") for number in range(120)]
+            self.post(self.bob, "b")
+        for uri in self.bob.did, uris[0], uris[1], stranger.did:
+            labeler.label(uri)
+        labeler.label(uris[1], neg=True)
+        for _ in range(130):  # no page has all of these
+            labeler.label(uris[2], "spam")
+            labeler.label(uris[3], "spam")
+        options = "--history", *self.members(self.ada, self.bob)
+        labeler.answers = False
+        said = self.feed("--labeler", BLUESKY, *options, code=75)
+        self.assertRegex(said, r"(?s)earlier labels are missed.*does not answer about the history")
+        self.assertIsNone(labeler.peers[0].cursor)
+        labeler.answers = True
+        feed = self.start(*self.command(), *options)
+        self.await_shown(feed, [f"k{number:03}" for number in range(1, 120)])
+        wait_until(lambda: not self.values("select 1 from varve_label_checks"))
+        self.assertEqual(max(map(len, labeler.asked())), 50)
+        for uri in f"at://{stranger.did}/{POST}/x", uris[4]:
+            labeler.label(uri)
+        wait_until(lambda: "k004" not in self.shown())
+        feed.stop()
+        self.assertEqual(sorted(self.values("select uri from varve_labels")),
+                         [uris[0], uris[4], self.bob.did])
+
+        # Its replay would take hours, so a reset only moves the cursor.
+        labeler.peers.clear()
+        labeler.start(is_empty=True)
+        self.assertIn("some labels are missed", self.feed(*options))
+        self.assertEqual([peer.cursor for peer in labeler.peers], [267, None])
+        self.assertEqual(self.values("select count(*) from varve_labels"), [3])
+
+        # An old label goes only if no table has its record.
+        self.db.run(f"update varve_labels set noted_at = {self.PAST};"
+                    f"delete from posts where uri = '{uris[4]}'")
+        self.feed(*options)
+        self.assertEqual(sorted(self.values("select uri from varve_labels")),
+                         [uris[0], self.bob.did])
+
+
+class Sqlite(AnyDatabase, Moderated):
+    PAST = 1_700_000_000_000_000
+
+    def label_one_of_two(self):
+        labeler = self.add_labeler()
+        self.feed("--labeler", LABELER)
+        uri = self.post(self.ada, "shown", "banned")
+        labeler.label(uri)
+        self.feed()
+        self.assertEqual(self.shown(), ["shown"])
+        return labeler, uri
+
+    def test_nothing_malformed_lifts_a_ban(self):
+        labeler, uri = self.label_one_of_two()
+        lift = {"src": LABELER, "uri": uri, "val": "!takedown", "cts": stamp(), "neg": True}
+        whole = message({"seq": 1, "labels": [lift]})
+        for entry in [b"", whole[:-1], whole + b"\0", message({"labels": [lift]}),
+                      message({"seq": 1, "labels": [lift]}, "#other"), lift | {"neg": "yes"},
+                      lift | {"cts": "today"}, lift | {"src": 5}, lift | {"neg": False, "exp": 0}]:
+            labeler.emit(entry)
+        labeler.label(self.bob.did)
+        self.assertEqual(self.feed().count("malformed"), 1)
+        self.assertEqual(self.values("select uri from varve_labels order by 1"),
+                         [uri, self.bob.did])
+        labeler.start(is_empty=True)
+        labeler.emit(whole[:-1])  # it may have been either of those labels
+        self.assertRegex(self.feed(), r"(?s)reading all its labels again.*malformed")
+        self.assertEqual(self.values("select count(*) from varve_labels"), [2])
+
+    def test_only_the_option_ends_a_labeler(self):
+        self.label_one_of_two()
+        (self.archive / "varve-feed.json").unlink()
+        self.feed()
+        shutil.rmtree(self.archive)
+        self.feed()
+        self.assertEqual(self.shown(), ["shown"])
+        self.assertIn(LABELER, (self.archive / "varve-labels.jsonl").read_text())
+        self.assertIn("handle", self.feed("--labeler", "moderation.example.org", code=64))
+        self.changes()
+        self.assertIn("no longer following", self.feed("--labeler", "none"))
+        self.assertEqual(self.changes(), [("create", "banned", False)])
+
+    def test_a_restored_database_gets_the_later_labels_from_the_archive(self):
+        labeler, uri = self.label_one_of_two()
+        self.db.run(f"vacuum into '{self.directory / 'saved.db'}'")
+        labeler.label(uri, neg=True)
+        labeler.label(uri.replace("banned", "shown"))
+        self.feed()
+        labeler.stop()
+        restored = self.new_database("saved")
+        self.assertIn("from the archive's copy", self.feed(db=restored, code=75))
+        self.assertEqual(self.shown(restored), ["banned"])
+
+    def test_the_copy_is_verified_backed_up_and_repaired(self):
+        labeler = self.add_labeler()
+        self.feed()
+        self.post(self.ada, "a")  # a row shows that a backup is of this archive
+        for number in range(2500):
+            labeler.label(f"did:web:u{number}.example.org")
+        self.feed("--labeler", LABELER)
+        copy, backups = self.archive / "varve-labels.jsonl", self.directory / "backups"
+        intact = copy.read_bytes()
+        varve("backup", self.archive, "--into", backups)
+        self.assertNotIn("damaged", self.verify())
+        lines = intact.splitlines(keepends=True)
+        for damaged in (b"", intact[:-1], b"".join(lines[:-1]), b"".join(lines[:1] + lines[2:]),
+                        intact.replace(b"u2499", b"u2500")):
+            copy.write_bytes(damaged)
+            self.assertIn("the copy of the labels is damaged", self.verify())
+        varve("repair", self.archive, "--backups", backups, "--yes", code=1)
+        self.assertEqual(copy.read_bytes(), intact)
+        copy.write_bytes(damaged)
+        self.feed()
+        self.assertEqual(copy.read_bytes(), intact)
+
+        copy.write_bytes(damaged)
+        labeler.stop()
+        again = self.new_database("again")
+        self.assertIn("only its intact part", self.feed(db=again, code=75))
+        self.assertEqual(again.rows("select count(*) from varve_labels"), [(1500,)])
+        labeler.start()
+        self.feed(db=again)
+        self.assertEqual(again.rows("select count(*) from varve_labels"), [(2500,)])
+
+    def test_a_labeler_gets_no_key_and_is_a_stranger(self):
+        labeler = self.add_labeler()
+        self.enterContext(unittest.mock.patch.dict(os.environ, VARVE_API_KEY="secret"))
+        untrusting = [word for word in self.command() if not str(word).endswith(f":{labeler.port}")]
+        said = varve(*untrusting, "--labeler", LABELER, "--catch-up", code=75).stderr
+        self.assertIn("this host is not asked", said)
+        self.assertEqual(labeler.peers, [])
+        self.feed()
+        self.assertEqual([(peer.path, "authorization" in peer.headers) for peer in labeler.peers],
+                         [(SUBSCRIBE, False)])
+        self.assertFalse([one for one in self.network.directory.requests
+                          if "Authorization" in one.headers])
+
+    def test_the_lag_is_a_metric(self):
+        labeler = self.add_labeler()
+        labeler.stop()
+        feed = self.start(*self.command(), "--labeler", LABELER, "--metrics", "127.0.0.1:0")
+        address = feed.wait_for(r"at (http://[\d.:]+)")[1]
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+        def lag():
+            with direct.open(address + "/metrics") as answer:
+                text = answer.read().decode()
+            return float(re.search(r"(?m)^varve_feed_label_lag_seconds\S* (\S+)", text)[1])
+
+        wait_until(lambda: lag() > 0.5)
+        labeler.start()
+        wait_until(lambda: lag() == 0)
+
+    def test_a_stream_on_loopback_has_no_default_labeler(self):
+        labeler = self.add_labeler(BLUESKY)
+        self.assertNotIn("following", self.feed())
+        self.assertEqual((labeler.peers, self.network.directory.requests), ([], []))
+        self.assertFalse((self.archive / "varve-labels.jsonl").exists())
+
+    def test_an_account_that_returns_stays_hidden_while_no_server_has_its_absence(self):
+        self.feed(*self.members(self.ada, self.bob))
+        self.post(self.bob, "b")
+        self.feed(*self.members(self.ada, self.bob))
+        self.feed(*self.members(self.ada))
+        self.bob.delete(POST, "b")
+        self.deliver()
+        missed = len(self.stream.messages)
+        self.post(self.ada, "a")
+        self.feed(*self.members(self.ada))
+        self.stream.oldest = missed
+        self.assertIn("1 open gap", self.feed(*self.members(self.ada, self.bob)))
+        self.assertEqual(self.shown(), ["a"])
+        self.feed(*self.members(self.ada, self.bob), "--accept-gaps")
+        self.assertEqual(self.shown(), ["a", "b"])
+
+
+class Postgres(OnPostgres, AnyDatabase, Moderated):
+    PAST = "'2023-11-14'"
+
+
+if __name__ == "__main__":
+    unittest.main()

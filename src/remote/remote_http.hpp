@@ -53,6 +53,7 @@ struct RemoteOptions {
   std::string api_key;  // sent as a bearer token
   HeaderMap secret_headers;
   std::optional<AwsSigner> signer;
+  bool withholds_api_key = false;  // VARVE_API_KEY is set, but is not meant for this server
   // For a bucket: supplies the origin, the signer and the token of each request.
   std::shared_ptr<BucketRoute> bucket;
   // For a server that a stranger has named: judges its address, and that of each redirect.

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
+#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 
+#include "base/words.hpp"
 #include "model/options.hpp"
+#include "remote/address_rule.hpp"
 #include "remote/remote_view.hpp"
 #include "varve/file_system.hpp"
 
@@ -32,6 +35,33 @@ Result<RemoteOptions> remote_options(const std::map<std::string, std::string>& o
                   "VARVE_MAX_WAIT");
     }
     remote.max_wait = std::chrono::seconds(*wait_ms / 1000);
+  }
+  return remote;
+}
+
+bool takes_default_key(const std::string& url, std::string hosts) {
+  const auto address =
+      RemoteAddress::parse(url.substr(0, url.find_first_of("/?#", url.find("://") + 3)));
+  if (!address) {
+    return false;
+  }
+  std::ranges::replace(hosts, ',', ' ');
+  // The accounts' servers are below host.bsky.network.
+  const std::string host = canonical_host(address->host);
+  return is_this_machine(host) || AddressRule{base::split_words(hosts)}.trusts(*address) ||
+         (address->secure() && host.starts_with("jetstream") && host.ends_with(".bsky.network") &&
+          !host.ends_with(".host.bsky.network"));
+}
+
+Result<RemoteOptions> store_options(const std::string& url,
+                                    const std::map<std::string, std::string>& options) {
+  VARVE_ASSIGN(RemoteOptions remote, remote_options(options));
+  const auto file = options.find(k_api_key_file_option);
+  const char* const hosts = std::getenv("VARVE_API_KEY_HOSTS");
+  if ((file == options.end() || file->second.empty()) &&
+      !takes_default_key(url, hosts != nullptr ? hosts : "")) {
+    remote.withholds_api_key = !remote.api_key.empty() && !url.starts_with("s3://");
+    remote.api_key.clear();
   }
   return remote;
 }

@@ -103,6 +103,11 @@ RemoteFailure refusal_of(const RemoteAnswer& answer, const RemoteOptions& option
     // A signed address may have expired; the next attempt asks the origin for a new one.
     out.may_pass = answer.redirected;
     out.error.system_errno = answer.redirected ? 0 : EACCES;
+    if (options.withholds_api_key && !answer.redirected) {
+      out.error.message +=
+          "; VARVE_API_KEY is not sent to this server, so pass its key with --api-key-file, or "
+          "name the host in VARVE_API_KEY_HOSTS";
+    }
   } else if (status == 404) {
     out.error.system_errno = ENOENT;
   }

@@ -44,14 +44,14 @@ class ObjectFormat final : public serve::RemoteFormat {
   Result<std::unique_ptr<io::FileSystem>> open_files(
       const std::string& url, const OpenOptions& given,
       std::function<bool()> interrupted) const override {
-    VARVE_ASSIGN(serve::RemoteOptions remote, serve::remote_options(given.options));
+    VARVE_ASSIGN(serve::RemoteOptions remote, serve::store_options(url, given.options));
     remote.interrupted = std::move(interrupted);
     return object_files(url, given, serve::RemoteFileSystem::Prefetch::nothing, std::move(remote));
   }
 
   Result<std::unique_ptr<StoreView>> open(io::FileSystem&, const std::string& url,
                                           const OpenOptions& given) const override {
-    VARVE_ASSIGN(const serve::RemoteOptions remote, serve::remote_options(given.options));
+    VARVE_ASSIGN(const serve::RemoteOptions remote, serve::store_options(url, given.options));
     return serve::open_reconnecting(
         [this, url, given, remote] { return connect(url, given, remote); });
   }
@@ -83,7 +83,7 @@ const Format& object_format(const Format& local) {
 
 Result<Located> locate_objects(const std::string& url, std::string_view format_name,
                                const OpenOptions& options) {
-  VARVE_ASSIGN(serve::RemoteOptions remote, serve::remote_options(options.options));
+  VARVE_ASSIGN(serve::RemoteOptions remote, serve::store_options(url, options.options));
   VARVE_ASSIGN(
       const auto files,
       object_files(url, options, serve::RemoteFileSystem::Prefetch::nothing, std::move(remote)));
@@ -124,7 +124,7 @@ Result<Located> locate_remote(const std::string& url, std::string_view format_na
   } else if (is_directory) {
     return archive;
   } else if (address) {
-    VARVE_ASSIGN(serve::RemoteOptions remote, serve::remote_options(options));
+    VARVE_ASSIGN(serve::RemoteOptions remote, serve::store_options(url, options));
     VARVE_ASSIGN(const auto server, serve::RemoteArchive::connect(*address, std::move(remote)));
     VARVE_ASSIGN(const bool responds, server->responds(address->segment));
     if (responds) {

@@ -327,7 +327,7 @@ class ArchiveFormat final : public RemoteFormat {
 
   Result<std::unique_ptr<StoreView>> open(io::FileSystem&, const std::string& path,
                                           const OpenOptions& given) const override {
-    VARVE_ASSIGN(RemoteOptions remote, remote_options(given.options));
+    VARVE_ASSIGN(RemoteOptions remote, store_options(path, given.options));
     return open_reconnecting([path, given, remote] { return open_remote(path, given, remote); });
   }
 
@@ -335,7 +335,7 @@ class ArchiveFormat final : public RemoteFormat {
       const std::string& url, const OpenOptions& given,
       std::function<bool()> interrupted) const override {
     VARVE_ASSIGN(const RemoteAddress address, RemoteAddress::parse(url));
-    VARVE_ASSIGN(RemoteOptions remote, remote_options(given.options));
+    VARVE_ASSIGN(RemoteOptions remote, store_options(url, given.options));
     remote.interrupted = std::move(interrupted);
     VARVE_ASSIGN(auto archive, RemoteArchive::connect(address, std::move(remote)));
     return std::make_unique<RemoteFileSystem>(

@@ -19,6 +19,13 @@ class RemoteFileSystem;
 // What the options of address.hpp say (OpenOptions::options), and VARVE_MAX_WAIT. Errors: of
 // reading the files.
 Result<RemoteOptions> remote_options(const std::map<std::string, std::string>& options);
+// The same for reading the store at `url`. VARVE_API_KEY applies only if takes_default_key()
+// with the hosts of VARVE_API_KEY_HOSTS.
+Result<RemoteOptions> store_options(const std::string& url,
+                                    const std::map<std::string, std::string>& options);
+// Whether the address is on this machine, is the https address of a Jetstream server of Bluesky, or
+// is among the `hosts`: HOST or HOST:PORT, separated by commas or spaces.
+bool takes_default_key(const std::string& url, std::string hosts);
 
 // A format whose stores' paths are addresses (is_remote). Stateless.
 class RemoteFormat : public Format {

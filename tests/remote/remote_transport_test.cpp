@@ -4,6 +4,7 @@
 
 #include <array>
 #include <atomic>
+#include <cstdlib>
 
 #include "remote/remote_archive.hpp"
 #include "remote/remote_socket.hpp"
@@ -47,6 +48,40 @@ class RemoteTransport : public ::testing::Test {
   std::filesystem::path archive_ = make_archive(scratch_ / "archive", {.segments = 2});
   ArchiveServer server_{archive_};
 };
+
+TEST(DefaultKey, GoesOnlyToTheHostsThatItWasGivenFor) {
+  for (const char* const url :
+       {"https://jetstream.us-east.bsky.network", "https://Jetstream2.us-west.bsky.network./?a=b",
+        "http://127.0.0.1:8480/a.jss", "http://localhost", "http://[::1]:1/",
+        "http://own.example.org:81/a", "https://other.example.org:8443"}) {
+    EXPECT_TRUE(takes_default_key(url, "own.example.org, other.example.org:8443")) << url;
+  }
+  for (const char* const url :
+       {"http://jetstream.us-east.bsky.network", "https://relay1.us-east.bsky.network",
+        "https://jetstream.us-east.host.bsky.network", "https://jetstream.example.org",
+        "https://jetstream.bsky.network.example.org", "https://jetstream-bsky.network",
+        "https://example.org/jetstream.bsky.network", "https://localhost@example.org/",
+        "http://127.0.0.1.example.org", "https://other.example.org", "s3://localhost/a"}) {
+    EXPECT_FALSE(takes_default_key(url, "own.example.org, other.example.org:8443")) << url;
+  }
+}
+
+TEST(DefaultKey, IsWithheldFromAnotherStoreUnlikeTheKeyOfAFile) {
+  const ScratchDirectory scratch;
+  varve::test::write_file(scratch / "key", "of-the-file\n");
+  ASSERT_EQ(::setenv("VARVE_API_KEY", "sesame", 1), 0);
+  const auto own = store_options("http://127.0.0.1/", {});
+  const auto other = store_options("https://example.org/", {});
+  const auto named =
+      store_options("https://example.org/", {{k_api_key_file_option, (scratch / "key").string()}});
+  ::unsetenv("VARVE_API_KEY");
+  EXPECT_EQ(own.value().api_key, "sesame");
+  EXPECT_EQ(other.value().api_key, "");
+  EXPECT_EQ(named.value().api_key, "of-the-file");
+  RemoteAnswer answer;
+  answer.status = 401;
+  EXPECT_THAT(refusal_of(answer, *other).error.message, HasSubstr("--api-key-file"));
+}
 
 TEST_F(RemoteTransport, FollowsRedirectsAndKeepsTheKeyAtItsOrigin) {
   ArchiveServer cdn(archive_);

@@ -44,7 +44,7 @@ const std::vector<SharedOption>& shared_options() {
       {k_open_options,
        {"max-memory", "SIZE", "refuse units that need more memory (default 1G; suffixes K M G)"}},
       {k_open_options,
-       {"api-key-file", "FILE", "API key for an http(s):// store (default: $VARVE_API_KEY)"}},
+       {"api-key-file", "FILE", "API key for an http(s):// store (for Bluesky's: $VARVE_API_KEY)"}},
       {k_open_options,
        {"ca-file", "FILE",
         "CA certificates for an https:// store (default: $SSL_CERT_FILE or the system's trust "

@@ -172,7 +172,7 @@ Result<int> mirror(Session& session, const std::string& url) {
   options.progress = [&](std::uint64_t done, std::uint64_t total) { progress.update(done, total); };
   options.interrupted = [] { return SignalGuard::pending() != 0; };
   options.check_place = [&](const std::string& place) { return check_place(session, place); };
-  VARVE_ASSIGN(serve::RemoteOptions remote, serve::remote_options(credential_options(session)));
+  VARVE_ASSIGN(serve::RemoteOptions remote, serve::store_options(url, credential_options(session)));
   const bool is_new = !store::locate(session.context().formats, session.context().files, directory);
   VARVE_ASSIGN(const auto mirror,
                serve::Mirror::open(session.context().files, session.context().environment, url,
@@ -228,7 +228,7 @@ const Registration k_mirror({
                 {"allow-gap", "", "record rows that the server has lost as a gap, and continue"},
                 {"segments", "A..B", "only segments with these numbers; also A.. and ..B"},
                 {"threads", "N", "threads that verify (default: all cores)"},
-                {"api-key-file", "FILE", "the server's API key (default: VARVE_API_KEY)"},
+                {"api-key-file", "FILE", "the server's API key (for Bluesky's: VARVE_API_KEY)"},
                 {"ca-file", "FILE",
                  "trusted certificate authorities (default: SSL_CERT_FILE, or the system's)"}},
     .shared = k_json_option | k_progress_option,

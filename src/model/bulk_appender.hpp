@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -33,6 +34,12 @@ class LineGroup {
   virtual std::span<const Warning> warnings() const = 0;
 };
 
+// Where an event stands in the stream that it was saved from.
+struct StreamPosition {
+  std::uint64_t seq = 0;  // 0 if the stream has none
+  std::int64_t time_us = 0;
+};
+
 class BulkAppender {
  public:
   virtual ~BulkAppender() = default;
@@ -42,6 +49,10 @@ class BulkAppender {
   // The group must not outlive the appender. Worker numbers are below `workers`, which is the same
   // in every call.
   virtual std::unique_ptr<LineGroup> make_group(unsigned workers) = 0;
+  // Nullopt unless the line is an event of a saved stream. It appends nothing.
+  virtual std::optional<StreamPosition> position_of(std::string_view /*line*/) const {
+    return std::nullopt;
+  }
 };
 
 }  // namespace varve::model

@@ -81,11 +81,30 @@ class Imports(RecordTest):
         state = map(json.loads, varve("state", self.copy).stdout.splitlines())
         self.assertEqual([one["record"]["text"] for one in state], ["902", "903", "6"])
 
-    def test_warns_of_an_event_that_its_seq_excludes(self):
+    def test_takes_files_in_the_order_of_their_first_events(self):
+        for name, lines in (("times", stream(30)),
+                            ("seqs", [line(n, cursor=n + 1) for n in range(30)])):
+            self.load(lines, archive=self.directory / name)
+            parts = [lines[:12], lines[20:], [], ["cut", *lines[8:22]]]
+            self.load(*parts, archive=self.directory / f"sorted-{name}",
+                      options=("--set-aside", self.directory / f"{name}.bad"))
+            self.assertEqual(rows(self.directory / f"sorted-{name}"), rows(self.directory / name))
+
+    def test_fails_at_an_event_that_its_seq_excludes(self):
         lines = [line(n, cursor=n) for n in range(1, 5)]
-        report = self.load(lines[2:], lines)
-        self.assertEqual((report["skipped"], report["out_of_order"]), (4, 2))
-        self.assertIn("lacks this event", report["log"])
+        self.load(lines[2:])
+        self.assertIn("line 1: the store lacks this event", self.load(lines, code=64)["log"])
+        report = self.load(lines, options=("--set-aside", self.directory / "late.jsonl"))
+        self.assertEqual((report["skipped"], report["set_aside"]), (2, 2))
+
+    def test_a_repeat_is_harmless_after_a_compaction(self):
+        # The second record is created and deleted in one commit.
+        lines = [line(1, cursor=1), line(2, cursor=2), line(2, 2, "delete", cursor=3),
+                 line(4, 1, "update", cursor=4)]
+        self.load(lines)
+        varve("compact", self.copy)
+        report = self.load(lines)
+        self.assertEqual((report["appended"], report["out_of_order"]), (0, 2))
 
     def test_new_seqs_hide_neither_an_overlap_nor_a_revival(self):
         first = [line(3), line(4, 2, "delete")]

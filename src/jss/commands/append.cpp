@@ -10,6 +10,7 @@
 #include "jss/commands/append_groups.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/row_identity.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/server_directory.hpp"
 #include "jss/write/whole_blocks.hpp"
@@ -55,6 +56,15 @@ class LineAppender final : public Appender, public BlockGroups {
   }
   std::uint64_t skipped_lines() const override { return skipped_; }
   model::BulkAppender* bulk_appender() override { return this; }
+  std::optional<model::StreamPosition> position_of(std::string_view line) const override {
+    StreamLineParser parser(StreamLineParser::UnknownKeys::ignore);
+    const auto event =
+        parser.recognizes(line) ? parser.take().value_or(std::nullopt) : std::nullopt;
+    if (!event) {
+      return std::nullopt;
+    }
+    return model::StreamPosition{event->seq, event->witnessed_at};
+  }
   Result<std::uint64_t> sync() override {
     VARVE_TRY(writer_->sync());
     written_seq_ = writer_->next_seq() - 1;
@@ -142,6 +152,15 @@ class LineAppender final : public Appender, public BlockGroups {
     return {};
   }
 
+  Result<bool> may_have_removed(const Event& event) {
+    VARVE_ASSIGN(const bool may_be_compacted, ledger_.may_be_compacted(ImportKeys::of(event)));
+    if (may_be_compacted || !place_.is_archive()) {
+      return may_be_compacted;
+    }
+    VARVE_ASSIGN(const auto removed, read_removed_segment(*place_.directory));
+    return removed && event.seq <= removed->max_seq;
+  }
+
   Result<void> skip_used_seq(Event event) {
     // The input may begin within a resync, and earlier releases stored its rows as creates.
     if (is_kind(event.kind, Kind::create)) {
@@ -153,9 +172,13 @@ class LineAppender final : public Appender, public BlockGroups {
       }
     }
     if (clamped_time(event.witnessed_at) <= ledger_.latest_us()) {
-      return skip(
-          "the store lacks this event, but is past its seq; append the files in their order to a "
-          "new archive");
+      VARVE_ASSIGN(const bool was_removed, may_have_removed(event));
+      if (was_removed) {
+        return skip("a compaction or retention may have removed this event from the store");
+      }
+      return fail(ErrorCode::invalid_argument, "line",
+                  "the store lacks this event, but is past its seq; append all files to a new "
+                  "archive in one command");
     }
     return fail(ErrorCode::invalid_argument, "seq",
                 "seq " + std::to_string(event.seq) +

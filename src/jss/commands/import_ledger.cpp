@@ -148,6 +148,21 @@ Result<ImportLedger::Finding> ImportLedger::find(const ImportKeys& event) {
   return found;
 }
 
+Result<bool> ImportLedger::may_be_compacted(const ImportKeys& event) {
+  for (MaxTable* const table :
+       {list_index_ ? &*list_index_ : nullptr, store_index_ ? &store_index_->table : nullptr}) {
+    if (table == nullptr || !is_materialization(event.kind)) {
+      continue;
+    }
+    VARVE_ASSIGN(const auto change, table->get(event.subject));
+    VARVE_ASSIGN(const auto end, table->get(event.account));
+    if (std::max(change.high, end.high) >= moment_of(event).high) {
+      return true;
+    }
+  }
+  return false;
+}
+
 void ImportLedger::pass(std::uint64_t seq, std::int64_t time_us) {
   unlisted_seq_ = std::max(unlisted_seq_, seq);
   unlisted_us_ = std::max(unlisted_us_, clamped_time(time_us));

@@ -49,6 +49,8 @@ class ImportLedger {
       : scratch_(scratch), read_(std::move(read)), unlisted_seq_(last_seq) {}
 
   Result<Finding> find(const ImportKeys& event);
+  // After find(): whether the store has a row for which a compaction may have dropped this event.
+  Result<bool> may_be_compacted(const ImportKeys& event);
   void add(const ImportKeys& row);
   // If all events are absent, calls `append`, and adds them if that returns true.
   Result<bool> add_if_new(std::span<const ImportKeys> events,

@@ -11,6 +11,7 @@
 #include "engine/files/caches.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/lines/feed.hpp"
+#include "verbs/lines/input_order.hpp"
 
 namespace varve::cli {
 
@@ -144,7 +145,7 @@ Result<int> append(Session& session, const std::string& path) {
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   settings.threads = target.threads;
   settings.max_line_bytes = target.max_memory_bytes;
-  VARVE_ASSIGN(const std::vector<std::string> inputs, input_paths(session));
+  VARVE_ASSIGN(std::vector<std::string> inputs, input_paths(session));
   settings.plain_lines = target.options.contains("lines");
   settings.offers_set_aside =
       std::ranges::count(target.format->options(), "set-aside", &OptionSpec::name) != 0;
@@ -158,6 +159,12 @@ Result<int> append(Session& session, const std::string& path) {
                target.format->open_appender(session.context().files, target.path,
                                             write_request(session, target)));
   settings.input_bytes = input_bytes(session, inputs);
+  // Only a regular file can be read twice.
+  if (const model::BulkAppender* const bulk = appender->bulk_appender();
+      bulk != nullptr && inputs.size() > 1 && settings.input_bytes &&
+      std::ranges::count(inputs, "-") == 0) {
+    sort_by_first_event(inputs, *bulk, settings.max_line_bytes);
+  }
   terminal::Progress progress(session.err(), append_progress_mode(session, inputs.back()), "append",
                               path);
   Feed feed(session, *appender, settings, progress);
@@ -253,7 +260,8 @@ const Registration k_append({
         "Ctrl-C syncs what was read, then ends with 130. To add a job to a tay store, use `varve "
         "job add`.",
     .operands = {{"STORE", "an existing store"},
-                 {"FILE", "input files, read in order (default and -: stdin)", true, true}},
+                 {"FILE", "input files in order; saved streams are sorted (default and -: stdin)",
+                  true, true}},
     .examples = {{"append events.jss new.jsonl.gz", "append a file of records"},
                  {"append --sync each --ack jobs/ < new.jsonl", "sync and acknowledge each record"},
                  {"cat a.jss | varve append b.jss", "copy a log"},

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <deque>
+#include <iterator>
 #include <utility>
 #include <vector>
 
@@ -44,6 +45,28 @@ class TableRecheck {
   TableRecheck(DatabaseLoad& load, const LoadPlan& limits, std::size_t table, TablePlan& plan)
       : load_(load), limits_(limits), at_(table), plan_(plan) {}
 
+  // These are few, so an interrupted check begins again. The other rows stay as they are.
+  Result<void> run_on_doubted_rows() {
+    check_ = {"doubted"};
+    VARVE_TRY(load_.read_live_rows(
+        at_, false,
+        [this](DatabaseLoad::Rows some) -> Result<void> {
+          std::vector<SqlRow> doubted;
+          std::ranges::copy_if(some, std::back_inserter(doubted), [this](const SqlRow& one) {
+            return plan_.doubted_rows.contains(one.key());
+          });
+          return doubted.empty() ? Result<void>() : take(doubted);
+        },
+        0));
+    VARVE_TRY(write_rest());
+    VARVE_TRY(mark_checked());
+    if (check_.shown != 0) {
+      run_.observer.say(base::format("{} row(s) of {} are valid in this release, and {} shows them",
+                                     check_.shown, table_.name, table_.view));
+    }
+    return {};
+  }
+
   Result<void> run() {
     const std::string key = progress_key();
     const auto& stored = plan_.entry.check;
@@ -59,14 +82,25 @@ class TableRecheck {
     }
     VARVE_TRY(load_.read_live_rows(
         at_, false, [this](DatabaseLoad::Rows some) { return take(some); }, check_.through_seq));
-    VARVE_TRY(Result<void>(load_.damage));
-    while (!rows_.empty()) {
-      VARVE_TRY(write_some());
-    }
+    VARVE_TRY(write_rest());
     return finish();
   }
 
  private:
+  Result<void> write_rest() {
+    VARVE_TRY(Result<void>(load_.damage));
+    while (!rows_.empty()) {
+      VARVE_TRY(write_some());
+    }
+    return {};
+  }
+
+  Result<void> mark_checked() {
+    VARVE_TRY(begin());
+    VARVE_TRY(run_.layout.mark_filled(database_, table_, plan_));
+    return session_.commit(limits_.cursor);
+  }
+
   std::string progress_key() const {
     const std::string text =
         base::format("{} {} {} {}", base::join(table_.entry.lines(), ","), limits_.cursor.text(),
@@ -148,9 +182,7 @@ class TableRecheck {
     }));
     // The application may have deleted checked rows meanwhile.
     note_unchecked_rows(limits_, std::max(rows, rows_before_) > check_.checked, plan_);
-    VARVE_TRY(begin());
-    VARVE_TRY(run_.layout.mark_filled(database_, table_, plan_));
-    VARVE_TRY(session_.commit(limits_.cursor));
+    VARVE_TRY(mark_checked());
     if (table_.validation.hides) {
       run_.observer.say(outcome.message);
       report_invalid_rows(run_, {{table_.name, outcome.invalid}});
@@ -181,7 +213,8 @@ class TableRecheck {
 
 Result<void> recheck_table(DatabaseLoad& load, const LoadPlan& limits, std::size_t table,
                            TablePlan& plan) {
-  return TableRecheck(load, limits, table, plan).run();
+  TableRecheck check(load, limits, table, plan);
+  return plan.doubted_rows.empty() ? check.run() : check.run_on_doubted_rows();
 }
 
 Result<std::string> finish_reconciled_check(DatabaseLoad& load, const LoadPlan& limits,

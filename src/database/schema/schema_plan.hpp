@@ -15,6 +15,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -71,6 +72,8 @@ struct TablePlan {
   std::vector<std::string> view_additions = {};  // the new columns that an existing view lacks
   // The added columns that the table has had before, until the user renamed or dropped them.
   std::vector<std::string> restored = {};
+  // If the rules are the same but k_formats_version is new: the keys of the only rows to check.
+  std::set<std::string> doubted_rows = {};
 
   bool has(SchemaStep::Kind kind) const;
   std::vector<std::string> columns_of(SchemaStep::Kind kind) const;

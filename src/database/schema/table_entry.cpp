@@ -84,6 +84,8 @@ TableEntry TableEntry::parse(std::span<const std::string> lines) {
       entry.rules = words[1];
     } else if (is("effects", 3)) {
       effects[words[1]] = words[2];
+    } else if (is("formats", 2)) {
+      entry.formats_version = base::whole_number<int>(words[1]).value_or(1);
     } else if (is("checking", 6)) {
       entry.check = parse_progress(words);
     } else if (is("unchecked", 2)) {
@@ -130,6 +132,9 @@ std::set<std::string> TableEntry::lines() const {
   }
   if (!effects.empty()) {
     all.insert(base::format(" effects {} {}", rules, effects));
+  }
+  if (formats_version != 1) {
+    all.insert(base::format(" formats {}", formats_version));
   }
   if (check) {
     all.insert(base::format(" checking {} {} {} {} {}", check->key, check->through_seq,

@@ -7,6 +7,7 @@
 //   " indexed NAME"                it has had its index for pages
 //   " rules DIGEST"                all rows were checked with these, if the archive had them
 //   " effects DIGEST EFFECTS"      a digest of those rules without whatever affects no row
+//   " formats VERSION"             its invalid rows were checked with this k_formats_version
 //   " checking KEY SEQ N N N"      how far an unfinished check has come; see CheckProgress
 //   " unchecked TIME"              rows up to this event time may have missed a column or the rules
 //   " hides invalid"               the view omits the invalid rows
@@ -27,6 +28,10 @@
 #include "database/drivers/database.hpp"
 
 namespace varve::database {
+
+// It rises when a string format accepts more. Only the rows that such a format has made invalid are
+// then checked again.
+inline constexpr int k_formats_version = 2;
 
 struct ColumnEntry {
   std::string name;
@@ -59,6 +64,7 @@ struct TableEntry {
   std::optional<std::int64_t> unchecked_until_us = {};
   std::string effects = {};  // model::Validation::effects of `rules`; empty if it is unknown
   std::optional<CheckProgress> check = {};
+  int formats_version = 1;
 
   // It skips the lines that it does not understand.
   static TableEntry parse(std::span<const std::string> lines);

@@ -5,8 +5,11 @@
 #include <array>
 #include <chrono>
 #include <optional>
+#include <string>
 #include <utility>
 
+#include "base/text_coding.hpp"
+#include "base/whole_number.hpp"
 #include "base/words.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/identifiers.hpp"
@@ -77,15 +80,51 @@ bool is_record_key(std::string_view text) {
          is_made_of(text, "_~.:-");
 }
 
-// Unlike the specification, it allows any record key, a final slash and a query.
+// Whether each percent sign begins an escape, and the text is UTF-8 once those are decoded.
+bool has_valid_escapes(std::string_view text) {
+  std::string decoded;
+  while (const auto rest = cut_at(text, '%')) {
+    const auto byte = base::whole_number<std::uint8_t>(rest->substr(0, 2), 16);
+    if (!byte || rest->size() < 2) {
+      return false;
+    }
+    decoded.append(text).push_back(static_cast<char>(*byte));
+    text = rest->substr(2);
+  }
+  return base::is_utf8(decoded);
+}
+
+// DID/TYPE/KEY names a space, and AUTHOR/COLLECTION/KEY after it one of its records.
+bool is_space_path(std::string_view text) {
+  for (int triple = 0; triple < 2; ++triple) {
+    auto type = cut_at(text, '/');
+    auto key = type ? cut_at(*type, '/') : std::nullopt;
+    const auto rest = key ? cut_at(*key, '/') : std::nullopt;
+    if (!key || !is_did(text) || !is_nsid(*type) || !is_record_key(*key)) {
+      return false;
+    }
+    if (!rest) {
+      return true;
+    }
+    text = *rest;
+  }
+  return false;
+}
+
+// Unlike the specification, it allows any record key, a final slash and a query after "at://".
 bool is_at_uri(std::string_view text) {
-  if (text.size() > k_max_at_uri_bytes || !is_made_of(text, R"(._~:@!$&'()*+,;=%/\[]#?-)") ||
-      !take_prefix(text, "at://")) {
+  if (text.size() > k_max_at_uri_bytes || !is_made_of(text, R"(._~:@!$&'()*+,;=%/\[]#?-)")) {
     return false;
   }
-  if (const auto fragment = cut_at(text, '#');
-      fragment &&
+  const auto fragment = cut_at(text, '#');
+  if (fragment &&
       (!fragment->starts_with('/') || fragment->find_first_of("#?\\") != std::string_view::npos)) {
+    return false;
+  }
+  if (take_prefix(text, "at:space/")) {
+    return is_space_path(text) && has_valid_escapes(fragment.value_or(""));
+  }
+  if (!take_prefix(text, "at://")) {
     return false;
   }
   cut_at(text, '?');
@@ -148,48 +187,57 @@ struct NumberTriple {
   }
 };
 
-// RFC 3339, or the forms of ISO 8601 that have other separators or no zone.
+// Empty, or any sign and then digits.
+bool is_fraction(std::string_view text, std::size_t max_digits) {
+  return text.empty() || (text.size() > 1 && text.size() - 1 <= max_digits &&
+                          std::ranges::all_of(text.substr(1), ascii_digit));
+}
+
+// RFC 3339, or the forms of ISO 8601 that have other separators or no zone. Of those, Bluesky's
+// library ignores a second time or offset, and takes seconds that are out of range for a fraction.
 bool is_datetime(std::string_view whole) {
   std::string_view text = whole;
   auto clock = cut_at(text, 'T');
   if (!clock) {
     return false;
   }
+  cut_at(*clock, 'T');
   const NumberTriple date(text, 4);
   const std::size_t zone_at = std::min(clock->find_first_of("Z+-"), clock->size());
-  std::string_view zone = clock->substr(zone_at);
+  const std::string_view zone = clock->substr(zone_at);
   std::string_view fraction = clock->substr(0, zone_at);
   const NumberTriple time(fraction, 2);
-  const bool has_zone = !zone.empty();
-  const bool has_offset = take_prefix(zone, "+") || take_prefix(zone, "-");
-  const NumberTriple offset(zone, 2);
-  const bool is_utc_or_local = !has_zone || clock->substr(zone_at) == "Z";
-  const bool is_offset = has_offset && zone.empty() && offset.first >= 0 && offset.second >= 0 &&
-                         offset.third < 0 &&
-                         !whole.ends_with(offset.separator.empty() ? "-0000" : "-00:00");
-  const bool has_digits =
-      fraction.empty() ||
-      (fraction.size() > 1 && std::ranges::all_of(fraction.substr(1), ascii_digit));
-  if (!text.empty() || !has_digits || !(is_utc_or_local || is_offset) || date.first < 0 ||
+  const bool has_offset = zone.starts_with('+') || zone.starts_with('-');
+  std::string_view rest = has_offset ? zone.substr(1, zone.find_first_of("+-", 1) - 1) : "";
+  const NumberTriple offset(rest, 2);
+  const bool is_offset = has_offset && rest.empty() && offset.first >= 0 && offset.second >= 0 &&
+                         offset.second < 60 && offset.third < 0 &&
+                         (zone.starts_with('+') || offset.first + offset.second != 0);
+  if (!text.empty() || !(zone.empty() || zone == "Z" || is_offset) || date.first < 0 ||
       date.second < 1 || date.second > 12 || date.third < 1 || date.third > 31 || time.first < 0 ||
-      time.first > (time.second == 0 ? 24 : 23) || time.second < 0 || time.second > 59 ||
-      time.third > 60) {
+      time.first > (time.second == 0 ? 24 : 23) || time.second < 0 || time.second > 59) {
     return false;
   }
   // JavaScript moves a day such as February 30 into the next month.
-  if (whole.size() <= k_max_datetime_bytes && date.separator == "-" && time.separator == ":" &&
-      time.first < 24 && time.third >= 0 && time.third < 60 &&
-      (fraction.empty() || fraction.starts_with('.')) && has_zone &&
-      (!is_offset || (offset.separator == ":" && offset.first < 24 && offset.second < 60))) {
+  if (whole.size() <= k_max_datetime_bytes && whole.ends_with(*clock) && date.separator == "-" &&
+      time.separator == ":" && time.first < 24 && time.third >= 0 && time.third < 60 &&
+      (fraction.empty() || fraction.starts_with('.')) && is_fraction(fraction, SIZE_MAX) &&
+      (zone == "Z" ||
+       (is_offset && zone.size() == 6 && offset.separator == ":" && offset.first < 24))) {
     return true;
   }
   constexpr std::size_t k_max_fraction_digits = 9;
+  const std::string_view after_minutes =
+      clock->substr(0, zone_at).substr(4 + time.separator.size());
+  const bool has_valid_end =
+      (time.third >= 0 && time.third <= 60 && is_fraction(fraction, k_max_fraction_digits)) ||
+      (after_minutes.starts_with(time.separator) &&
+       is_fraction(after_minutes, k_max_fraction_digits));
   const std::chrono::year_month_day day{std::chrono::year(date.first),
                                         std::chrono::month(static_cast<unsigned>(date.second)),
                                         std::chrono::day(static_cast<unsigned>(date.third))};
-  return day.ok() && (time.third >= 0 || time.separator.empty()) &&
-         fraction.size() <= 1 + k_max_fraction_digits &&
-         (!is_offset || (offset.first <= 14 && offset.second < 60 && offset.second % 15 == 0));
+  return day.ok() && has_valid_end &&
+         (!is_offset || (offset.first <= 14 && offset.second % 15 == 0));
 }
 
 // The parts of a language tag, which its grammar takes from the front.

@@ -19,6 +19,8 @@ namespace varve::jss {
 namespace {
 
 // Raise it with each change of a verdict or of its text, so that stored rows are checked again.
+// If a format only accepts more, raise database::k_formats_version instead, which spares valid
+// rows.
 constexpr int k_validator_version = 1;
 constexpr std::uint64_t k_link_tag = 42;
 
@@ -318,9 +320,9 @@ std::string rules_effects(const Rules& rules, const std::string& type) {
   for (std::size_t at = 0; at < reached.size(); ++at) {
     const Rule& rule = rules.rule(reached[at]);
     text += own_effects(rule);
-    for (const auto& [name, index, is_required, is_nullable, takes_default] : rule.parts) {
-      text += base::format("{} {} {} {} {}", sized_word(name), number_of(index), is_required,
-                           is_nullable, takes_default);
+    for (const Rule::Part& part : rule.parts) {
+      text += base::format("{} {} {} {} {}", sized_word(part.name), number_of(part.rule),
+                           part.is_required, part.is_nullable, part.takes_default);
     }
   }
   return base::format("{:016x}", base::xxh3_64(base::as_bytes(text)));

@@ -48,7 +48,11 @@ FORMATS = {
     "at-uri": [f"at://{who}{path}" for who in (DID, "ada.example.org", "ada", "")
                for path in (f"/org.example.post/{TID}", "", "/", "/org.example.post", "/post/1",
                             "/org.example.post/a/", "/org.example.post/a/b", "//", "?a=b", "#/a",
-                            "#a", "/org.example.post/a%20b", "/org.example.post/a b")],
+                            "#a", "/org.example.post/a%20b", "/org.example.post/a b")]
+    + [f"at:space/{who}/org.example.club{path}" for who in (DID, "ada.example.org")
+       for path in ("/main", "", "/..", "/main/", "/main?a", "/main#/a%C3%A9", "/main#/%C3",
+                    f"/main/{DID}", f"/main/{DID}/org.example.post/{TID}", f"/main/{DID}/post/1")],
+    "space-ref": [f"at:space/{DID}/org.example.club/main", "at:space/nobody"],
     "uri": ["https://example.org/a?b#c", "mailto:a@example.org", "file:///a", "a+b://c", "a_b:c",
             "1a:b", "https://", "example.org", "https://example.org/a b", "https://例え.jp", ":a"],
     "did": [DID, "did:web:example.org%3A80", "did:PLC:a", "did:plc:", "did:a:b:", "did:a:b#c"],
@@ -220,6 +224,20 @@ class Agreement(unittest.TestCase):
         self.compare_strings({name: {"type": "string", "format": name} for name in FORMATS},
                              [(name, text) for name, texts in FORMATS.items()
                               for text in (*texts, "")])
+
+    def test_altered_formats(self):
+        rng = random.Random(SEED)
+
+        def altered(text):
+            for _ in range(rng.randrange(1, 3)):
+                at = rng.randrange(len(text) + 1)
+                text = text[:at] + rng.choice(("", *"019azATZ-+:./%#?_ ")) + text[at + 1:]
+            return text
+
+        # Varve decodes no other CIDs than those of the AT Protocol.
+        names = sorted(FORMATS.keys() - {"cid"})
+        self.compare_strings({name: {"type": "string", "format": name} for name in names},
+                             [(name, altered(rng.choice(FORMATS[name]))) for name in names * 1000])
 
     def test_graphemes(self):
         rng = random.Random(SEED)

@@ -54,6 +54,19 @@ TEST(Validator, TheDigestCoversTheDefinitionsThatARecordRefersTo) {
   EXPECT_NE(rules_digest(rules_with(R"({"type": "string", "maxLength": 1})"), "a.b.c"), digest);
 }
 
+TEST(Validator, AnAtUriMayNameASpaceOrOneOfItsRecords) {
+  const auto accepts = find_string_format("at-uri")->accepts;
+  const std::string space = "at:space/did:plc:a/org.example.club/main";
+  for (const char* const end : {"", "#/a%C3%A9", "/did:plc:b/org.example.note/1"}) {
+    EXPECT_TRUE(accepts(space + end)) << end;
+  }
+  for (const char* const end : {"/", "?a", "#a", "#/%C3", "#/%4", "/did:plc:b",
+                                "/a.example/a.b.c/1", "/did:plc:b/a.b.c/1/did:plc:c/a.b.c/1"}) {
+    EXPECT_FALSE(accepts(space + end)) << end;
+  }
+  EXPECT_FALSE(accepts("at:space/ada.example.org/org.example.club/main"));
+}
+
 TEST(Validator, CountsGraphemesAsReadersSeeThem) {
   for (const char* const cluster :
        {"\r\n", "e\u0301", "\u0915\u094d\u0937\u093f", "\U0001F1E9\U0001F1EA", "\uAC00\u11A8",

@@ -6,10 +6,12 @@
 #include <iterator>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "base/format.hpp"
 #include "database/schema/app_tables.hpp"
 #include "database/schema/layout.hpp"
+#include "feed/lexicon_faults.hpp"
 #include "jss/format.hpp"
 #include "jss/lexicon/catalog.hpp"
 #include "jss/lexicon/lexicon_input.hpp"
@@ -169,18 +171,14 @@ void offer_creation_time(const FeedOptions& options, const jss::TableSpec& table
   }
 }
 
-}  // namespace
-
-Result<void> choose_tables(FeedOptions& options) {
+// With --app, the lexicons are pinned.
+Result<void> choose_from_lexicons(FeedOptions& options) {
   std::vector<std::string>& chosen = options.database.choice.tables;
   model::TypedTables::Options& definitions = options.database.source.open.options;
   const std::vector<std::string> given = chosen;
   options.has_default_tables = given.empty();
   serve::NameSet retired;
   if (options.is_app) {
-    definitions[model::k_app_option] = "1";
-    VARVE_ASSIGN(options.database.lexicon_pin, jss::pin_lexicons(definitions));
-    VARVE_TRY(recall_names(options));
     VARVE_ASSIGN(const auto names, recall_retired_types(options.database));
     retired.names.insert(names.begin(), names.end());
   }
@@ -221,6 +219,9 @@ Result<void> choose_tables(FeedOptions& options) {
     options.record.notify("warning: " + warning);
   }
   if (options.is_app) {
+    if (!options.lexicon_fault) {
+      options.lexicon_fault = find_lexicon_fault(*catalog, types);
+    }
     warn_of_missing_definitions(*catalog, types, options.record.notify);
   }
   types.add(retired);
@@ -229,6 +230,51 @@ Result<void> choose_tables(FeedOptions& options) {
     options.record.awaited_collections = types.names;
   }
   return {};
+}
+
+// Makes the options stand for the lexicons with which the database was last kept.
+Result<void> pin_stored_lexicons(database::DatabaseOptions& database, const Error& fault) {
+  model::TypedTables::Options& definitions = database.source.open.options;
+  model::TypedTables::Options unnamed = definitions;
+  unnamed.erase(model::k_fixed_names_option);  // one of them may be a retired type's
+  VARVE_ASSIGN(const auto catalog, jss::TableCatalog::read(unnamed));
+  VARVE_ASSIGN(const auto given, jss::read_lexicon_input(definitions));
+  jss::LexiconPath stored =
+      stored_lexicons(*catalog, database::stored_definitions(io::posix_file_system(), database)
+                                    .value_or(database.earlier_definitions));
+  if (stored.files.empty()) {
+    return std::unexpected(fault);
+  }
+  database.lexicon_pin = jss::pin_lexicons(definitions, {{std::move(stored)}, given->also_valid});
+  return {};
+}
+
+}  // namespace
+
+Result<void> choose_tables(FeedOptions& options) {
+  if (!options.is_app) {
+    return choose_from_lexicons(options);
+  }
+  model::TypedTables::Options& definitions = options.database.source.open.options;
+  definitions[model::k_app_option] = "1";
+  VARVE_ASSIGN(options.database.lexicon_pin, jss::pin_lexicons(definitions));
+  VARVE_TRY(recall_names(options));
+  // Only the chosen tables show what is a fault, and their warnings may then not apply.
+  FeedOptions chosen = options;
+  std::vector<std::string> warnings;
+  chosen.record.notify = [&warnings](const std::string& text) { warnings.push_back(text); };
+  Result<void> done = choose_from_lexicons(chosen);
+  if (const std::optional<Error>& fault = chosen.lexicon_fault) {
+    VARVE_TRY(pin_stored_lexicons(options.database, *fault));
+    options.record.notify("warning: " + fault->message +
+                          "; until then, the feed continues with its stored lexicons");
+    options.lexicon_fault = fault;
+    return choose_from_lexicons(options);
+  }
+  std::ranges::for_each(warnings, options.record.notify);
+  chosen.record.notify = options.record.notify;
+  options = std::move(chosen);
+  return done;
 }
 
 void announce_tables(const FeedOptions& options, std::span<const database::KeptTable> tables) {

@@ -15,7 +15,7 @@ namespace varve::feed {
 // collections to `asked`. It warns of doubtful lexicons. The archive need not exist. Errors:
 // ErrorCode::invalid_argument for an unknown table, for a malformed lexicon, and if no table has
 // records. With --app, it reads the lexicons for the whole run, and also adds the collections of
-// the database's tables that they no longer define.
+// the database's tables that they no longer define. See lexicon_faults.hpp for `lexicon_fault`.
 Result<void> choose_tables(FeedOptions& options);
 
 void announce_tables(const FeedOptions& options, std::span<const database::KeptTable> tables);

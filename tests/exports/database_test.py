@@ -109,6 +109,7 @@ class AnyDatabase(Feeding):
         self.expect_model()
 
     def test_tables_of_the_application_are_never_changed(self):
+        self.shares_archive = True
         self.append(commit(0, 0))
         for name in ("posts", "accounts", "active_posts"):
             self.db.run(
@@ -228,6 +229,7 @@ class AnyDatabase(Feeding):
         self.assertIn("loaded 2 rows", self.catch_up("--reconcile"))
 
     def test_a_load_does_not_undo_changes_that_the_archive_has_lost(self):
+        self.shares_archive = True
         self.append(commit(0, 0), commit(0, 1, text="old"), seal=True)
         self.catch_up("--prefix", "behind_")
         self.append(commit(0, 0, kind="delete"), commit(0, 1, text="new"), seal=True)
@@ -296,6 +298,7 @@ class AnyDatabase(Feeding):
             segment.unlink()
 
     def test_it_passes_damage_only_as_a_listed_gap(self):
+        self.shares_archive = True
         for removes, load in (False, []), (True, ["--reconcile"]):
             self.setUp()
             self.append(commit(0, 0), seal=True)

@@ -35,6 +35,9 @@ def last_event(archive):
 
 
 class Feeding:
+    # A feed refuses an archive that the tables of another prefix name, so these forget theirs.
+    shares_archive = False
+
     def setUp(self):
         super().setUp()
         self.address = Proxy(0)  # of each server in turn
@@ -69,7 +72,11 @@ class Feeding:
 
     def catch_up(self, *more, code=0, **where):
         with self.serving():
-            return run(*self.words("--catch-up", *more, **where), code=code).stderr
+            said = run(*self.words("--catch-up", *more, **where), code=code).stderr
+        if self.shares_archive and code in (0, 2):
+            prefix = more[more.index("--prefix") + 1] if "--prefix" in more else ""
+            self.db.run(f"delete from {prefix}varve_columns where definition like ' archive %'")
+        return said
 
     @contextlib.contextmanager
     def service(self, *more, **environment):
@@ -110,7 +117,7 @@ class Feeding:
 
     def expect_archive(self):
         for table in ("posts", "likes"):
-            for prefix, options in (("", []), ("active_", ["--active-only"])):
+            for prefix, options in (("", ["--include-hidden"]), ("active_", [])):
                 self.assertCountEqual(
                     self.db.rows(f"select uri, did, cid from {prefix}{table}"),
                     sql(

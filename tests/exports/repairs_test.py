@@ -94,9 +94,9 @@ class AnyRepair(Feeding):
         for key in 1, 2:
             self.accept_gap(3)
             self.append(commit(0, key))
-        said = run("follow", self.feed, "--table", "posts", "--idle-exit", 0).stderr
+        said = run("follow", self.feed, "--table", "posts", "--idle-exit", 0, "--allow-gap").stderr
         self.assertEqual(said.count("recorded-gap"), 2)
-        run("export", self.feed, "--resume", "-o", self.home / "log.jsonl")
+        run("export", self.feed, "--resume", "--allow-gap", "-o", self.home / "log.jsonl")
         gaps = json.loads((self.home / "log.jsonl.gaps.json").read_text())
         self.assertEqual(
             [(gap["first"], gap["last"]) for gap in gaps], [(2, 4), (6, 8)]
@@ -188,6 +188,7 @@ class AnyRepair(Feeding):
         self.assertEqual(self.posts(), [*kept, (uri(1, 0), None)])
 
     def test_a_salvages_gap_is_judged_by_its_bounds(self):
+        self.shares_archive = True
         for key in range(3):
             self.append(commit(0, key), commit(0, key - 1, kind="delete"), seal=True)
             self.catch_up(*(["--prefix", "behind_"] if key == 0 else []))
@@ -467,6 +468,7 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
         self.append(
             *(commit(0, 0) | {"rkey": f"{'k' * 240}{key}"} for key in range(5000))
         )
+        self.db.run("drop table other.posts cascade")
         self.assertIn("temp_file_limit", self.catch_up("--prefix", "new_", code=74))
 
 

@@ -101,6 +101,7 @@ class AnyDatabase(Feeding):
         self.assertEqual((self.keys(), self.keys("varve_waiting")), ([0], [2]))
 
     def test_a_record_waits_with_all_its_values_after_the_archive_has_lost_it(self):
+        self.shares_archive = True
         self.start()
         self.add_key("posts", "reply_parent_uri", "posts (uri)")
         values = {"text": "a \0 = \u00e9", "langs": ["en", ""], "createdAt": "1960-01-01T00:00:00Z"}

@@ -73,12 +73,13 @@ class Tables(AppTest):
         self.assertIn("so that table is record_active_users", self.feed(*table))
         self.lexicon(STATUS, {"invalid": {"type": "boolean"}})
         self.assertIn('rename column "invalid" to "record_invalid"', self.feed(*table))
-        self.assertIn("the column record_invalid says why", self.feed("--prefix", "new_"))
+        new = ["--prefix", "new_", "--archive", self.directory / "new"]
+        self.assertIn("the column record_invalid says why", self.feed(*new))
 
     def test_every_command_warns_of_doubtful_lexicons(self):
         self.lexicon("org.example.post", {})
         self.lexicon("org.other.post", {})
-        self.lexicon("org.other.post", {"text": TEXT}, file="second")
+        self.lexicon("org.other.post", {}, file="second", unused=TEXT)
         self.lexicon("org.example.post", {}, file="same")
         self.put("org.example.post", {})
         chosen = ["--lexicon", self.folder, "--table", "mine=org.example.post"]

@@ -10,6 +10,7 @@ import unittest
 import urllib.request
 
 from evolving import CID, INTEGER, NOON, TEXT, TIME, Evolving, OnPostgres, varve
+from program_test import fetch
 from recording import wait_until
 
 PLAY, OLD = "org.example.play", "org.example.alpha.play"
@@ -137,21 +138,19 @@ class AnyDatabase:
         self.assertEqual(self.statements(self.feed("--table", f"plays={PLAY}")), "")
         self.assertEqual(self.values("select title from active_plays"), ["new"])
 
-    def test_it_warns_of_the_tables_that_another_prefix_has_left_behind(self):
+    def test_it_refuses_to_leave_the_tables_of_another_prefix_behind(self):
         self.lexicon(PLAY, {})
         self.ada.put(PLAY, "a", {})
-        stale = "has also fed"
-        self.assertNotIn(stale, self.feed("--prefix", "bsky_"))
-        self.assertNotIn(stale, self.feed("--prefix", "own_", archive=self.directory / "own"))
-        self.assertNotIn(stale, self.feed("--prefix", "bsky_"))
+        self.feed("--prefix", "bsky_")
+        self.feed("--prefix", "own_", archive=self.directory / "own")
         self.ada.delete(PLAY, "a")
-        for _ in range(2):
-            (warning,) = re.findall(stale + ".*", self.feed())
-            self.assertRegex(warning, r"table\(s\) bsky_play, which .* pass --prefix bsky_,")
-        self.assertRegex(self.feed("--prefix", "bsky_"), r"table\(s\) play, .* omit --prefix")
+        self.assertRegex(self.feed(code=64), r"table\(s\) bsky_play, which .* pass --prefix bsky_,")
+        self.assertEqual(self.columns("play") + self.columns("varve_columns"), [])
+        self.feed("--prefix", "bsky_")
         self.assertEqual(self.values("select count(*) from bsky_active_play"), [0])
-        self.db.run("drop view active_play; drop table play")
-        self.assertNotIn(stale, self.feed("--prefix", "bsky_"))
+        self.db.run("drop view bsky_active_play; drop table bsky_play")
+        self.feed()
+        self.assertRegex(self.feed("--prefix", "new_", code=64), r"table\(s\) play, .* omit --pre")
 
     def test_tables_that_another_feed_has_taken_over_are_not_left_behind(self):
         self.deliver()
@@ -159,9 +158,49 @@ class AnyDatabase:
         command = ["feed", self.stream.url, *self.db.target, "--catch-up", "--archive"]
         feed = [*command, self.archive, *tables]
         varve(*feed, "old_")
-        self.assertIn("has also fed", varve(*feed, "new_").stderr)
+        self.assertIn("has also fed", varve(*feed, "new_", code=64).stderr)
         varve(*command, self.directory / "other", *tables, "old_")
-        self.assertNotIn("has also fed", varve(*feed, "new_").stderr)
+        varve(*feed, "new_")
+
+    def test_a_new_release_checks_only_the_rows_that_its_formats_may_accept(self):
+        self.lexicon(PLAY, {"title": TEXT, "link": TEXT | {"format": "at-uri"}})
+        space = f"at:space/{self.ada.did}/org.example.club/main"
+        for key, link in ("space", space), ("public", f"at://{self.ada.did}"), ("wrong", "at:"):
+            self.ada.put(PLAY, key, {"title": key, "link": link})
+        self.feed()
+        self.db.run("update play set invalid = 'link: not a valid at-uri' where title = 'space';"
+                    "update play set title = 'edited' where title = 'public';"
+                    "delete from varve_columns where definition like ' formats %'")
+        self.assertIn("1 row(s) of play are valid", self.feed())
+        self.assertCountEqual(self.values("select title from active_play"), ["space", "edited"])
+        self.db.run("update play set title = 'edited'")
+        self.feed()
+        self.assertEqual(self.values("select distinct title from play"), ["edited"])
+
+    def test_doubled_or_incomplete_lexicons_give_way_to_the_stored_ones(self):
+        stars, old = "org.example.defs", self.lexicons / "old"
+        faults = {
+            "differently": lambda: self.lexicon(stars, {}, old, stars=INTEGER),
+            f"no lexicon defines {stars}#stars": lambda: self.lexicon(stars, {}),
+        }
+        self.lexicon(PLAY, {"stars": {"type": "ref", "ref": f"{stars}#stars"}})
+        for number, (text, cause) in enumerate(faults.items()):
+            shutil.rmtree(old, ignore_errors=True)
+            self.lexicon(stars, {}, stars=INTEGER | {"maximum": 5})
+            self.feed()
+            cause()
+            new = {"db": self.new_database(f"new{number}"), "archive": self.directory / "new"}
+            self.assertNotIn("stored lexicons", self.feed(code=64, **new))
+            self.assertFalse(new["archive"].exists())
+            self.ada.put(PLAY, f"valid{number}", {"stars": 5})
+            self.ada.put(PLAY, f"invalid{number}", {"stars": 999})
+            self.assertRegex(self.feed(code=64), f"warning: .*{text}.*its stored lexicons")
+            self.assertEqual(self.values("select stars from active_play"), [5] * (number + 1))
+        feed = self.start(*self.command(), "--metrics", "127.0.0.1:0")
+        address = feed.wait_for(r"metrics at (\S+)metrics")[1]
+        self.ada.delete(PLAY, "valid0")
+        wait_until(lambda: self.values("select stars from active_play") == [5])
+        wait_until(lambda: "lexicons are not usable" in fetch(address + "healthz"))
 
     def test_the_warning_about_a_short_name_has_the_names_of_this_database(self):
         self.lexicon(PLAY, {})
@@ -360,6 +399,36 @@ class AnyDatabase:
                          [("key", CID, CID)])
         self.assertEqual(self.page_indexes(), names)
 
+    def test_references_inside_an_object_have_columns_and_indexes(self):
+        strong = {"type": "ref", "ref": "com.atproto.repo.strongRef"}
+        link = {"type": "ref", "ref": "#link"}
+        fields = {"parent": strong, "byWhom": TEXT | {"format": "did"}, "note": TEXT, "next": link,
+                  "all": {"type": "array", "items": strong},
+                  "inner": {"type": "object", "properties": {"page": TEXT | {"format": "at-uri"}}}}
+        uri = f"at://{self.ada.did}/{PLAY}/first"
+        reply = {"parent": {"uri": uri, "cid": CID}, "byWhom": self.ada.did, "inner": {"page": uri}}
+        self.lexicon(PLAY, {"reply": {"type": "unknown"}})
+        self.ada.put(PLAY, "a", {"reply": reply})
+        self.feed()
+        before = self.columns("play")
+        self.lexicon(PLAY, {"reply": link}, link={"type": "object", "properties": fields})
+        self.feed()
+        added = ["reply_by_whom_did", "reply_inner_page_uri", "reply_parent_uri"]
+        self.assertEqual(self.columns("active_play"), before + added)
+        self.assertEqual(self.page_indexes(),
+                         [f"varve_page_play_{name}" for name in ("created_at", *added)])
+        self.assertEqual(self.values(f"select {', '.join(added)} from play"),
+                         [(self.ada.did, uri, uri)])
+        for options in [], ["--lexicon", self.lexicons]:
+            exported = varve("export", self.archive, "--table", "play", "--to", "csv", *options)
+            self.assertNotIn("reply_parent_uri", exported.stdout)
+            query = f"select count(*) from play where reply_parent_uri = '{uri}'"
+            self.assertEqual(varve("sql", self.archive, "--csv", query, *options).stdout.split()[1], "1")
+        self.lexicon(PLAY, {})
+        self.ada.put(PLAY, "b", {"reply": reply})
+        self.feed()
+        self.assertEqual(self.values("select reply_parent_uri from play"), [uri, uri])
+
 
 class Sqlite(AnyDatabase, Evolving):
     def test_a_view_of_the_application_does_not_prevent_the_renames(self):
@@ -430,7 +499,7 @@ class Sqlite(AnyDatabase, Evolving):
             f"the folder that has the lexicons: {root}/packages/api/lexicons"))
         self.lexicons = root / "packages/api/lexicons"
         (self.lexicons / "broken.json").write_text('{"lexicon": 1, "defs": {')
-        self.assertNotIn("the folder", self.feed(code=64))
+        self.assertRegex(self.feed(code=64), "broken.json.*correct the file[^;]*$")
 
 
 class Postgres(OnPostgres, AnyDatabase, Evolving):

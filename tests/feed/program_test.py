@@ -56,7 +56,8 @@ def fetch(url):
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url) as answer:
             return answer.read().decode()
     except urllib.error.HTTPError as error:
-        return error.read().decode()
+        with error:
+            return error.read().decode()
 
 
 class Feed(RecordTest):

@@ -46,8 +46,8 @@ class Validation(AppTest):
                                           *["nested more than 128 levels deep"] * 2,
                                           "the record is not a CBOR object"])
 
-    def test_a_missing_definition_draws_one_warning_and_hides_nothing(self):
-        absent = "org.example.defs#absent"
+    def test_a_missing_foreign_definition_draws_one_warning_and_hides_nothing(self):
+        absent = "org.other.defs#absent"
         self.lexicon(STATUS, {"a": ref(absent), "b": {"type": "union", "refs": [absent]}})
         self.lexicon("org.example.other", {"a": ref(absent)})
         self.put(STATUS, {"a": 1, "b": {"$type": absent}})

@@ -2,11 +2,13 @@
 #include "database/schema/other_prefixes.hpp"
 
 #include <ranges>
+#include <string>
 #include <string_view>
 
 #include "base/checksum.hpp"
 #include "base/format.hpp"
 #include "base/in_quotes.hpp"
+#include "exports/export_target.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::database {
@@ -58,12 +60,10 @@ Result<void> mark_archive(Database& database, const DatabaseOptions& options) {
   return {};
 }
 
-Result<std::vector<std::string>> abandoned_prefix_warnings(Database& database,
-                                                           const DatabaseOptions& options) {
-  std::vector<std::string> warnings;
+Result<void> refuse_abandoned_prefix(Database& database, const DatabaseOptions& options) {
   const Database::Texts marks = own_marks(options);
   if (marks.empty()) {
-    return warnings;
+    return {};
   }
   VARVE_ASSIGN(const auto lists, readable_column_lists(database));
   for (const std::string& list : lists) {
@@ -78,14 +78,15 @@ Result<std::vector<std::string>> abandoned_prefix_warnings(Database& database,
     }
     VARVE_ASSIGN(const StoredTables tables, read_stored_tables(database, prefix));
     if (!tables.empty()) {
-      warnings.push_back(base::format(
-          "this archive has also fed the table(s) {}, which this command does not update, so "
-          "deleted records stay there; to continue them, {}, or else drop them with their views",
+      return exports::usage_error(base::format(
+          "this archive has also fed the table(s) {}, which this command would not update, so "
+          "deleted records would stay there; to continue them, {}, or else drop them with their "
+          "views",
           base::join(std::views::keys(tables), ", "),
           prefix.empty() ? "omit --prefix" : "pass --prefix " + prefix));
     }
   }
-  return warnings;
+  return {};
 }
 
 }  // namespace varve::database

@@ -82,7 +82,7 @@ std::unexpected<Error> with_folder_advice(Error error, const std::string& path) 
   if (root.has_other_json && !root.has_own_lexicons && !root.folders.empty()) {
     root.folders.resize(std::min(root.folders.size(), k_max_named_folders));
     error.message +=
-        base::format("; move that file away, or pass only {} the lexicons: {}",
+        base::format("; if it is not a lexicon, pass only {} the lexicons: {}",
                      root.folders.size() == 1 ? "the folder that has" : "the folders that have",
                      base::join(root.folders, " and "));
   }
@@ -121,17 +121,24 @@ Result<std::shared_ptr<const LexiconInput>> read_lexicon_input(
 }
 
 Result<std::shared_ptr<const LexiconInput>> pin_lexicons(model::TypedTables::Options& options) {
-  VARVE_ASSIGN(auto input, read_lexicon_input(options));
+  VARVE_ASSIGN(const auto input, read_lexicon_input(options));
+  return pin_lexicons(options, *input);
+}
+
+std::shared_ptr<const LexiconInput> pin_lexicons(model::TypedTables::Options& options,
+                                                 LexiconInput input) {
+  auto pinned = std::make_shared<const LexiconInput>(std::move(input));
   LexiconPins& pins = lexicon_pins();
   const base::MutexLock lock(pins.mutex);
   std::erase_if(pins.inputs, [](const auto& pin) { return pin.second.expired(); });
-  pins.inputs[options[k_pin_option] = std::to_string(++pins.count)] = input;
-  return input;
+  pins.inputs[options[k_pin_option] = std::to_string(++pins.count)] = pinned;
+  return pinned;
 }
 
 Result<void> parse_lexicon_path(const LexiconPath& given, LexiconDocuments& documents) {
   for (const LexiconFile& file : given.files) {
     if (auto parsed = parse_lexicons(file.text, file.path, documents); !parsed) {
+      parsed.error().message += "; correct the file, because its rules would otherwise be missing";
       return with_folder_advice(std::move(parsed).error(), given.path);
     }
   }

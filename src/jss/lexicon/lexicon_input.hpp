@@ -25,8 +25,12 @@ Result<std::shared_ptr<const LexiconInput>> read_lexicon_input(
 // content, so a deployment can replace the files under a running service. Thread-safe.
 Result<std::shared_ptr<const LexiconInput>> pin_lexicons(model::TypedTables::Options& options);
 
+// Likewise, but they stand for this input instead of their files.
+std::shared_ptr<const LexiconInput> pin_lexicons(model::TypedTables::Options& options,
+                                                 LexiconInput input);
+
 // Parses the files of one path. If that fails in what seems to be the root of a repository, the
-// error names the folders that have the lexicons.
+// error also names the folders that have the lexicons.
 Result<void> parse_lexicon_path(const LexiconPath& given, LexiconDocuments& documents);
 
 }  // namespace varve::jss

@@ -52,5 +52,16 @@ TEST(RecordOverlap, ALateStatusIsFollowedByTheLaterOnesOfItsAccount) {
   EXPECT_EQ(stored_by_rewind("ca1 o-3 o-5", "ca1 o-3 o-5 o-3 o-5"), "");
 }
 
+TEST(RecordOverlap, AStatusWithoutATimeThatHidesHolds) {
+  EXPECT_EQ(stored_by_rewind("ca1 t-2 a-3", "ca1 t-2 a-3"), "");
+  EXPECT_EQ(stored_by_rewind("ca1 t-2 a-3", "ca1 t-2 a-3 t-5"), "5");
+  EXPECT_EQ(stored_by_rewind("t-2 a-3 ca4", "ca4 t-5 a-6 t-7"), "567");
+  // The previous host has lagged, so only the order shows that the takedown is new.
+  EXPECT_EQ(stored_by_rewind("ca1 t-8 a-9", "ca1 t-2 a-3 t-4"), "4");
+  // A lagging host's takedown may be the old one, so its return follows. It lifts no other.
+  EXPECT_EQ(stored_by_rewind("ca1 t-2 a-3", "ca1 t-7 a-8"), "78");
+  EXPECT_EQ(stored_by_rewind("ca1 t-2 a-3 t-4", "ca1 t-7 a-8"), "");
+}
+
 }  // namespace
 }  // namespace varve::serve::test

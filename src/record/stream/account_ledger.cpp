@@ -7,6 +7,7 @@
 #include "base/reasons.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/payload/identifiers.hpp"
+#include "jss/payload/marker_body.hpp"
 #include "jss/state/tombstones.hpp"
 
 namespace varve::serve {
@@ -22,6 +23,8 @@ enum class LedgerFact : std::uint8_t {
   deletion,
   status,
   searched,
+  active,
+  inactive,
 };
 
 std::uint64_t ledger_key(LedgerFact fact, std::uint64_t hash) {
@@ -69,6 +72,9 @@ Result<void> AccountLedger::index_row(const jss::Event& row) {
     const bool ends = jss::ends_account(row.kind, row.payload);
     VARVE_TRY(
         table.raise(ledger_key(ends ? LedgerFact::deletion : LedgerFact::status, account), place));
+    const bool is_active = !ends && !jss::MarkerBody::read(row.payload).is_hidden();
+    VARVE_TRY(table.raise(
+        ledger_key(is_active ? LedgerFact::active : LedgerFact::inactive, account), place));
   }
   return table.raise(mark.content, place);
 }
@@ -195,6 +201,14 @@ Result<AccountFacts> AccountLedger::read_facts(const jss::Event& event, const Ro
   if (facts.deletion_seq != 0) {
     VARVE_ASSIGN(const auto status, table.get(ledger_key(LedgerFact::status, account)));
     facts.has_returned = status.high > facts.deletion_seq;
+  }
+  if (is_kind(event.kind, jss::Kind::account)) {
+    VARVE_ASSIGN(const auto active, table.get(ledger_key(LedgerFact::active, account)));
+    VARVE_ASSIGN(const auto inactive, table.get(ledger_key(LedgerFact::inactive, account)));
+    if (active.high > inactive.high) {
+      facts.active_seq = active.high;
+      facts.active_us = static_cast<std::int64_t>(active.low);
+    }
   }
   return facts;
 }

@@ -39,12 +39,14 @@ struct AccountFacts {
   bool sync_was_cut = false;
   std::uint64_t deletion_seq = 0;  // the account's last deletion
   std::int64_t deletion_us = 0;
-  bool has_returned = false;  // since then
+  bool has_returned = false;     // since then
+  std::uint64_t active_seq = 0;  // the account's last status, unless that hides it
+  std::int64_t active_us = 0;
 
   // Where revisions give no order, the place in the replay does.
   bool precedes_deletion = false;
   bool precedes_replacement = false;
-  bool was_undone = false;  // an earlier status has a later row than this one's copy
+  bool was_undone = false;  // this status follows one that has a later row than its copy
   // It also decides for a faulty repository whose revisions fall.
   bool follows_sync = false;
   bool follows_all_rows = false;

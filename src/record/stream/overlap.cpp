@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "jss/payload/marker_body.hpp"
 #include "jss/payload/row_identity.hpp"
 #include "jss/state/tombstones.hpp"
 
@@ -228,7 +229,22 @@ Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark) {
 
 // The times must agree with the replay's order, because a host may repeat an earlier event.
 bool Overlap::was_undone(const jss::Event& event, const AccountFacts& facts) const {
-  if (is_past() || !is_kind(event.kind, jss::Kind::account) || facts.copy_seq == 0) {
+  if (!is_kind(event.kind, jss::Kind::account) || facts.copy_seq == 0) {
+    return false;
+  }
+  const auto body = jss::MarkerBody::read(event.payload);
+  // Without a time, a new status equals an old one. One that hides its account holds if it may
+  // follow the last return. Should it be old after all, the replay stores that return again.
+  if (body.time.empty() && facts.active_seq != 0) {
+    const bool follows_return = last_repeat_seq_ >= facts.active_seq;
+    // An old deletion would end the later records, so a later time is not enough for that.
+    if (body.is_deleted()
+            ? follows_return
+            : body.is_hidden() && (follows_return || event.witnessed_at > facts.active_us)) {
+      return true;
+    }
+  }
+  if (is_past() && !body.time.empty()) {
     return false;
   }
   const auto earlier = statuses_.find(account_hash(event));
@@ -237,7 +253,7 @@ bool Overlap::was_undone(const jss::Event& event, const AccountFacts& facts) con
 }
 
 void Overlap::note_status(const jss::Event& event, const AccountFacts& facts, bool is_new) {
-  if (is_past() || !is_kind(event.kind, jss::Kind::account)) {
+  if ((is_past() && !facts.was_undone) || !is_kind(event.kind, jss::Kind::account)) {
     return;
   }
   StatusRow row{facts.copy_seq, facts.copy_us};

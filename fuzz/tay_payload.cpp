@@ -6,7 +6,9 @@
 #include "fuzz/require.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/payload/event.hpp"
+#include "tay/payload/predecessors.hpp"
 #include "tay/payload/v2_records.hpp"
+#include "tay/payload/value_json.hpp"
 #include "tay/read/v2_root.hpp"
 
 namespace {
@@ -45,6 +47,37 @@ void check_event(tay::EventType type, base::ByteSpan bytes) {
   }
 }
 
+// The bytes are a dependent's arguments, as a value or as JSON.
+void check_dependent(base::ByteSpan bytes) {
+  base::Bytes args;
+  if (!tay::encode_json(base::as_text(bytes), false, args)) {
+    args.assign(bytes.begin(), bytes.end());
+  }
+  tay::ValueUse use;
+  if (tay::check_value(args, tay::EventBudget(), &use) || use.opaque ||
+      base::u8(args.front()) != tay::k_tag_map) {
+    return;
+  }
+  tay::DefinitionFields fields;
+  fields.args = args;
+  fields.worker_key = "after:task";
+  base::Bytes stored;
+  tay::encode_definition(fields, stored);
+  const tay::DefinitionView definition = tay::decode_definition(stored).value();
+  const tay::Predecessors after = tay::predecessors_of(definition);
+  if (after.ids.empty()) {
+    return;
+  }
+  const base::Bytes plain = tay::plain_definition(definition);
+  fields.args = tay::decode_definition(plain).value().args;
+  fields.worker_key = "task";
+  base::Bytes again;
+  require(tay::encode_dependent(fields, after, again).has_value());
+  const tay::DefinitionView repeated = tay::decode_definition(again).value();
+  require(tay::predecessors_of(repeated).ids == after.ids &&
+          tay::plain_definition(repeated) == plain);
+}
+
 void check_objects(base::ByteSpan bytes) {
   tay::Manifest manifest;
   if (!tay::decode_manifest(bytes, manifest)) {
@@ -70,6 +103,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const base::ByteSpan rest{reinterpret_cast<const std::byte*>(data) + 1, size - 1};
   check_record(rest);
   check_event(static_cast<tay::EventType>(1 + data[0] % 6), rest);
+  check_dependent(rest);
   check_objects(rest);
   return 0;
 }

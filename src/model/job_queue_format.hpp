@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/reasons.hpp"
@@ -57,6 +58,10 @@ struct JobNotes {
   std::optional<std::uint64_t> expires_at;
   std::optional<std::uint64_t> runs;     // unset if the notes cannot be read
   std::uint64_t forfeited_attempts = 0;  // among the job's `attempt`; they never ran
+  // The ids and states of the jobs that it waits for or that have failed, the failed ones first.
+  // The rows of a scan lack these two.
+  std::vector<std::pair<std::string, std::string>> after;
+  bool always = false;
   std::string json;
 };
 
@@ -166,6 +171,8 @@ struct JobChange {
   std::optional<std::string> lock;
   std::optional<std::uint64_t> expires_at_ms;
   std::optional<std::uint64_t> expires_after_ms;  // from the due time
+  std::vector<std::string> after;                 // the ids of the jobs that it waits for
+  bool always = false;                            // it also starts if one of them has failed
   // For the actions on matching jobs.
   JobFilter filter;
   bool only_count = false;
@@ -218,8 +225,9 @@ class JobQueueFormat {
   virtual Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
                                          const JobChange& change,
                                          const WriteRequest& request) const = 0;
-  // Asks the store's owner for the jobs. Returns false if the caller is to scan the state for those
-  // after the last one delivered: no owner answers, or a scan is faster for so many jobs.
+  // Asks the store's owner for the jobs, or replays the log for the one of `filter.id`. Returns
+  // false if the caller is to scan the state for those after the last one delivered: no owner
+  // answers, or a scan is faster for so many jobs.
   virtual Result<bool> ask_for_jobs(io::FileSystem& files, const std::string& path,
                                     const JobListing& listing) const = 0;
   // For the rows of such a scan.

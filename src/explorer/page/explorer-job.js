@@ -56,6 +56,19 @@ function recentAttempts({ attempts }) {
   });
 }
 
+// The jobs that it waits for or that have failed, the failed ones first.
+function awaitedJobs(context, { after, always }) {
+  const states = ["missing", "discarded", "cancelled", "still_running", "retryable", "executing", "available", "scheduled"];
+  const all = states.flatMap((state) => (after[state] ?? []).map((id) => [id, state]));
+  const shown = all.slice(0, 20);
+  return card("Waits for",
+    grid(["job", "state"], shown.map(([id, state]) => [
+      state === "missing" ? el("code", {}, id) : el("a", { href: context.address("job", { id }) }, el("code", {}, id)),
+      state === "still_running" ? "ended, but its function still runs" : chip(state)])),
+    all.length > shown.length && el("p", { class: "soft" }, `And ${grouped(all.length - shown.length)} more.`),
+    always && el("p", { class: "soft" }, "It starts even if one of them has failed."));
+}
+
 export function jobDetails(context, one, attempts) {
   const link = (name) => el("a", { href: context.address("content", { [name]: one[name] }) }, one[name]);
   const time = (ms) => clockText(ms) && [`${clockText(ms)} UTC, `, relative(ms)];
@@ -66,6 +79,8 @@ export function jobDetails(context, one, attempts) {
     ["due", time(one.eligible_at)], ["expires", time(one.expires_at ?? null)], ["lock", one.lock],
     ["lock held by", one.lock_holder && el("a", { href: context.address("job", { id: one.lock_holder }) }, one.lock_holder)],
   ].filter(([, value]) => value);
+  // Such a job is retried together with the one that has failed.
+  const isStopped = !one.always && one.runs === 0 && (one.after?.discarded ?? one.after?.cancelled);
   const command = `varve job retry ${shellWord(context.store.path.replace(/^-/, "./-"))} ${one.id}`;
   return [el("div", { class: "columns" },
     el("div", {},
@@ -73,10 +88,11 @@ export function jobDetails(context, one, attempts) {
       errorOf(one) ? card(hasFailed(one) || one.state === "cancelled" ? "Error" : "Error of an earlier attempt",
         el("p", { class: "failure" }, errorOf(one)),
         tracebackOf(one.last_error)) : null,
+      one.after ? awaitedJobs(context, one) : null,
       card("Arguments", jsonView(one.args)), attempts, one.attempts ? card("Workers and errors", ...recentAttempts(one)) : null),
     el("div", {},
       card("Job", el("dl", { class: "facts" }, facts.flatMap(([name, value]) => [el("dt", {}, name), el("dd", {}, value)]))),
-      hasFailed(one) ? card("Retry it", el("pre", { class: "json command" }, command),
+      hasFailed(one) && !isStopped ? card("Retry it", el("pre", { class: "json command" }, command),
         !context.store.path.startsWith("/") && el("p", { class: "soft" }, "Run it in the directory where varve serve was started."),
         copyButton("Copy the command", () => command)) : null))];
 }

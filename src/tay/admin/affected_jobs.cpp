@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <utility>
 
 #include "base/format.hpp"
@@ -66,6 +67,36 @@ void AffectedJobs::add_vanishing(const Id& id, bool has_ended) {
   Json item = Json::object();
   item.set("job_id", base::to_hex(id)).set("state", Json()).set("worker", Json());
   (has_ended ? vanishing_ended_ : vanishing_).push_back(std::move(item));
+}
+
+void AffectedJobs::hold_dependents(const JobTable& jobs, Holds& holds) {
+  std::multimap<Id, const Job*> dependents;  // by predecessor
+  std::vector<Id> pending;
+  for (const auto& [id, after] : jobs.dependents()) {
+    // A discarded one counts too: it may have run, and would now be retried with its predecessor.
+    if (const Job* const job = jobs.find(id); may_still_run(*job)) {
+      for (const Id& earlier : after.ids) {
+        dependents.emplace(earlier, job);
+        if (const Job* const other = jobs.find(earlier);
+            other == nullptr || is_on_hold(holds, *other)) {
+          pending.push_back(earlier);
+        }
+      }
+    }
+  }
+  while (!pending.empty()) {
+    const auto [first, end] = dependents.equal_range(pending.back());
+    pending.pop_back();
+    for (auto edge = first; edge != end; ++edge) {
+      const Job& job = *edge->second;
+      if (!has_hold(holds, job)) {
+        holds[job.id] = job.inserted_at;
+        held_.push_back(affected_job(job.id, job.state, jobs.text(job.worker)));
+      }
+      pending.push_back(job.id);
+    }
+    dependents.erase(first, end);
+  }
 }
 
 std::vector<Consequence> AffectedJobs::consequences(bool holds) && {

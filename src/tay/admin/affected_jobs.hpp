@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "tay/admin/job_fate.hpp"
+#include "tay/queue/files/hold_file.hpp"
 #include "tay/read/examine.hpp"
 #include "varve/consequence.hpp"
 
@@ -28,6 +29,12 @@ class AffectedJobs {
   void add(JobFate fate, const Id& id, JobState state, std::string_view worker);
   // A job of which only an index knows.
   void add_vanishing(const Id& id, bool has_ended);
+  // Holds and lists the jobs that wait, directly or not, for one that is held or missing. The
+  // operator cancels a held job whose work is done, which would otherwise discard them.
+  void hold_dependents(const JobTable& jobs, Holds& holds);
+  bool may_lose_jobs() const {
+    return lost_records != 0U || !vanishing_.empty() || !vanishing_ended_.empty();
+  }
   bool may_repeat_jobs() const { return !again_.empty() || !perhaps_again_.empty(); }
   // With `holds`, the jobs that could run again are held instead.
   std::vector<Consequence> consequences(bool holds) &&;

@@ -215,6 +215,8 @@ Result<model::Succession> compare_copies(const model::CopyPair& pair) {
   if (by_old_retention && now.manifest) {
     by_old_retention->captured_at = now.manifest->captured_at;
   }
+  const std::set<Id> needed =
+      now.manifest ? needed_predecessors(now.jobs, *now.manifest) : std::set<Id>();
   // A damaged copy may have events that its replay did not reach.
   auto worst = then.intact ? model::Succession::contained : model::Succession::undecided;
   for (std::size_t i = 0; i < then.jobs.size(); ++i) {
@@ -228,8 +230,9 @@ Result<model::Succession> compare_copies(const model::CopyPair& pair) {
       job.state = JobState::completed;
       job.terminal_at = latest_ms;
     }
-    if (!now.manifest || !(has_expired(job, *now.manifest) ||
-                           (by_old_retention && has_expired(job, *by_old_retention)))) {
+    if (!now.manifest || needed.contains(job.id) ||
+        !(has_expired(job, *now.manifest) ||
+          (by_old_retention && has_expired(job, *by_old_retention)))) {
       return model::Succession::lost;
     }
     worst = model::Succession::undecided;

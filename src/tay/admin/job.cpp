@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <limits>
+#include <ranges>
 #include <utility>
 
 #include "base/reasons.hpp"
@@ -36,6 +37,22 @@ constexpr const char* k_stop_advice =
 bool is_on_one_job(const model::JobChange& change) {
   return change.action == JobAction::add || change.action == JobAction::retry ||
          change.action == JobAction::cancel;
+}
+
+// Empty unless the reply to a release names jobs that it has skipped.
+std::string skipped_release_warning(MapFields& reply) {
+  constexpr std::size_t k_max_named_jobs = 10;
+  const std::vector<ByteSpan> skipped = given_list(reply, "skipped");
+  if (skipped.empty()) {
+    return {};
+  }
+  std::string out = "skipped " + model::count_of(skipped.size(), "job") +
+                    " whose predecessor is missing, and may never have run; check each with "
+                    "`varve job show`, and release or cancel it by its id:";
+  for (const ByteSpan id : skipped | std::views::take(k_max_named_jobs)) {
+    out.append(" ").append(reply.text_of(id));
+  }
+  return skipped.size() > k_max_named_jobs ? out + " ..." : out;
 }
 
 // The other changes are requests, to the owner or to a protocol of our own.
@@ -88,6 +105,9 @@ Result<WriteReport> change_by_requests(
     count += in.integer(done);
     continuing += change.stops ? in.integer("continuing") : 0;
     still_running += in.has(k_still_running) ? in.integer(k_still_running) : 0;
+    if (std::string warning = skipped_release_warning(in); !warning.empty()) {
+      report.detail.set("warning", std::move(warning));
+    }
     after = is_given(in, "next") ? in.text("next") : "";
   } while (!after.empty());
   report.dry_run = change.only_count;
@@ -111,7 +131,7 @@ Result<WriteReport> change_by_own_requests(JobEngine& engine, const model::JobCh
   }
   if (change.action == JobAction::policy || change.filter.held) {
     VARVE_TRY(engine.load_policies());
-  } else if (change.action == JobAction::retry_matching) {
+  } else {
     engine.load_leases();
   }
   Scheduler scheduler(engine);
@@ -130,6 +150,23 @@ Result<WriteReport> change_by_own_requests(JobEngine& engine, const model::JobCh
   });
 }
 
+Result<Id> typed_job_id(const std::string& digits) {
+  if (const auto parsed = parse_id(digits)) {
+    return *parsed;
+  }
+  return fail(ErrorCode::invalid_argument, "job_id",
+              "'" + digits + "' is not a job id; expected 32 hex digits");
+}
+
+Result<Predecessors> predecessors_for(const model::JobChange& change) {
+  std::set<Id> ids;
+  for (const std::string& digits : change.after) {
+    VARVE_ASSIGN(const Id id, typed_job_id(digits));
+    ids.insert(id);
+  }
+  return Predecessors{{ids.begin(), ids.end()}, change.always};
+}
+
 Result<Id> job_id_for(const model::JobChange& change, io::Environment& environment) {
   Id id{};
   if (!is_on_one_job(change)) {
@@ -141,11 +178,7 @@ Result<Id> job_id_for(const model::JobChange& change, io::Environment& environme
     }
     return id;
   }
-  if (const auto parsed = parse_id(change.id)) {
-    return *parsed;
-  }
-  return fail(ErrorCode::invalid_argument, "job_id",
-              "'" + change.id + "' is not a job id; expected 32 hex digits");
+  return typed_job_id(change.id);
 }
 
 JobDefinition definition_for(const model::JobChange& change) {
@@ -194,7 +227,8 @@ Result<WriteReport> change_through_owner(io::FileSystem& files, const std::strin
     }
   }
   if (adds) {
-    fields = job_request_json(definition, id, terms).set("full", true);
+    VARVE_ASSIGN(const Predecessors after, predecessors_for(change));
+    fields = job_request_json(definition, id, terms, std::nullopt, after).set("full", true);
   }
   const char* const type = adds                                ? "enqueue"
                            : change.action == JobAction::retry ? "retry"
@@ -248,15 +282,14 @@ Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& pa
     if (const auto kept = engine.scheduled_at_ms(id); kept && change.is_time_relative) {
       wanted.scheduled_at_ms = kept;
     }
-    VARVE_ASSIGN(const Bytes definition, encode_job_definition(wanted));
+    VARVE_ASSIGN(const Predecessors after, predecessors_for(change));
+    VARVE_ASSIGN(const Bytes definition, encode_job_definition(wanted, after));
     NewJob prepared = engine.prepare(id, definition);
     prepared.terms = terms;
     VARVE_ASSIGN(job, engine.insert(prepared));
   } else {
     VARVE_ASSIGN(job.job, engine.require(id));
-    if (change.action == JobAction::retry) {
-      engine.load_leases();
-    }
+    engine.load_leases();
     job.existed = change.stops && engine.job(job.job).state == JobState::cancelled;
     if (!job.existed) {
       VARVE_TRY(change.action == JobAction::retry ? engine.retry_on_request(job.job)
@@ -272,7 +305,7 @@ Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& pa
                               "append a record", writer.segment_bytes() - length, length});
   }
   report.detail.set("job_id", base::to_hex(id))
-      .set("state", to_text(engine.job(job.job).state))
+      .set("state", to_text(engine.shown(job.job).state))
       .set("revision", engine.job(job.job).revision);
   if (change.stops && engine.job(job.job).attempted_at != k_nil) {
     report.detail.set(
@@ -291,7 +324,8 @@ Result<WriteReport> apply_job_change(io::FileSystem& files, const std::string& p
   VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
   VARVE_ASSIGN(const Id id, job_id_for(change, *options.environment));
   if (change.action == JobAction::add) {
-    VARVE_TRY(encode_job_definition(definition_for(change)));  // before the store is opened
+    VARVE_ASSIGN(const Predecessors after, predecessors_for(change));
+    VARVE_TRY(encode_job_definition(definition_for(change), after));  // before the store is opened
     if (change.lock && !is_key(*change.lock)) {
       return fail(ErrorCode::invalid_argument, "invalid_options",
                   "a lock must be 1 to 255 bytes of UTF-8 without U+0000");

@@ -21,9 +21,11 @@ namespace {
 
 enum class Joining : std::uint8_t { leave, take, hold_own };
 
-Joining joining_of(const Job& saved, const Job* own, const Manifest& manifest) {
+Joining joining_of(const Job& saved, const Job* own, const Manifest& manifest,
+                   const std::set<Id>& needed) {
   if (own == nullptr) {
-    return has_expired(saved, manifest) ? Joining::leave : Joining::take;
+    return has_expired(saved, manifest) && !needed.contains(saved.id) ? Joining::leave
+                                                                      : Joining::take;
   }
   if (is_terminal(own->state)) {
     return Joining::leave;
@@ -159,6 +161,9 @@ Result<OtherJobs> join_other_jobs(io::FileSystem& files, const Snapshot& snapsho
   }
   OtherJobs out;
   VARVE_ASSIGN(out.holds, read_holds(*snapshot.root));
+  const Manifest& manifest = *snapshot.v2->manifest;
+  std::set<Id> needed = needed_predecessors(found.jobs, manifest);
+  needed.merge(needed_predecessors(saved.jobs, manifest));
   AffectedJobs affected;
   const auto hold = [&](const Job& job, const JobTable& table) {
     out.holds[job.id] = job.inserted_at;
@@ -169,7 +174,7 @@ Result<OtherJobs> join_other_jobs(io::FileSystem& files, const Snapshot& snapsho
   for (const std::uint32_t index : saved.jobs.sorted()) {
     const Job& job = saved.jobs.jobs()[index];
     const Job* const own = found.jobs.find(job.id);
-    const Joining joining = joining_of(job, own, *snapshot.v2->manifest);
+    const Joining joining = joining_of(job, own, manifest, needed);
     if (joining != Joining::take && own != nullptr &&
         (own->inserted_at != job.inserted_at || own->revision < job.revision)) {
       left.push_back(affected_job(job.id, job.state, saved.jobs.text(job.worker)));
@@ -189,7 +194,7 @@ Result<OtherJobs> join_other_jobs(io::FileSystem& files, const Snapshot& snapsho
       const Job& job = found.jobs.jobs()[index];
       const Job* const other = saved.jobs.find(job.id);
       const bool is_replaced =
-          other != nullptr && joining_of(*other, &job, *snapshot.v2->manifest) == Joining::take;
+          other != nullptr && joining_of(*other, &job, manifest, needed) == Joining::take;
       if (!is_replaced && !is_on_hold(out.holds, job)) {
         hold(job, found.jobs);
       }
@@ -204,6 +209,9 @@ Result<OtherJobs> join_other_jobs(io::FileSystem& files, const Snapshot& snapsho
   };
   VARVE_TRY(for_each_job(copy, saved, wanted, take));
   add_backup_jobs(taken, found);
+  if (!wanted.empty() || affected.may_repeat_jobs()) {
+    affected.hold_dependents(found.jobs, out.holds);
+  }
   out.consequences = std::move(affected).consequences(true);
   state_joined_jobs(taken, std::move(left),
                     differing_schedules(saved.epoch.schedules(), found.epoch.schedules()),

@@ -8,8 +8,9 @@
 //   none follows the last hole                         may run again
 //   otherwise                                          is as it was
 //
-// The option `hold` puts the first two kinds on hold (queue/files/hold_file.hpp). A job that only
-// records which are left out name vanishes, and so may one job for each lost record.
+// The option `hold` puts the first two kinds on hold (queue/files/hold_file.hpp), together with the
+// jobs that wait for them. A job that only records which are left out name vanishes, and so may one
+// job for each lost record.
 #pragma once
 
 #include <map>

@@ -73,6 +73,7 @@ class RestoreComparison {
     }
   }
 
+  void hold_dependents() { affected.hold_dependents(saved_.found.jobs, holds); }
   bool is_backup_torn() const { return saved_.is_read && saved_.found.verdict() == Verdict::torn; }
   const Result<void>& reading_of_backup() const { return saved_.reading; }
   // The old store's, if the restored one has another.
@@ -170,6 +171,9 @@ bool lacks_policies(io::FileSystem& files, const std::string& store) {
 std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string& backup,
                                         const std::string& replaced, bool carries_over) {
   RestoreComparison comparison(files, backup, replaced);
+  if (carries_over) {
+    comparison.hold_dependents();
+  }
   std::vector<Consequence> out = std::move(comparison.affected).consequences(carries_over);
   if (comparison.lost_results != 0) {
     out.push_back(results_vanish(comparison.lost_results));
@@ -200,7 +204,8 @@ std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string
 
 Result<void> carry_over(io::FileSystem& files, const std::string& restored,
                         const std::string& replaced, const WriteRequest& request) {
-  const RestoreComparison comparison(files, restored, replaced);
+  RestoreComparison comparison(files, restored, replaced);
+  comparison.hold_dependents();
   VARVE_TRY(comparison.reading_of_backup());  // else jobs would run again without a hold
   if (const auto retention = comparison.other_retention();
       retention && !comparison.loses_retention()) {

@@ -46,7 +46,9 @@ class BackupComparison {
         copy_(copy),
         saved_(saved),
         by_old_retention_(*copy.v2->manifest),
+        needed_(needed_predecessors(found.jobs, manifest)),
         latest_ms_(by_old_retention_.captured_at) {
+    needed_.merge(needed_predecessors(saved.jobs, manifest));
     by_old_retention_.captured_at = manifest.captured_at;
     for (std::size_t i = 0; i < saved.jobs.size(); ++i) {
       const Job& job = saved.jobs.jobs()[i];
@@ -137,7 +139,8 @@ class BackupComparison {
              found_.epoch.result(*own).length == 0 && saved_.epoch.result(index).length != 0;
     }
     return loss_.ids.contains(job.id) &&
-           (!has_expired(job, manifest_) || loss_.orphans.contains(job.id));
+           (!has_expired(job, manifest_) || needed_.contains(job.id) ||
+            loss_.orphans.contains(job.id));
   }
 
   const Manifest& manifest_;
@@ -146,6 +149,7 @@ class BackupComparison {
   const Snapshot& copy_;
   const Examination& saved_;
   Manifest by_old_retention_;
+  std::set<Id> needed_;                // by the dependents of either
   std::uint64_t latest_ms_;            // a job that had not ended in the backup ended after this
   std::uint64_t shared_until_ms_ = 0;  // when the newest job that both have was inserted
 };

@@ -2,6 +2,7 @@
 #include "tay/commands/job_list.hpp"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/format.hpp"
@@ -55,8 +56,18 @@ model::JobNotes listed_notes(MapFields& in) {
     out.runs = in.integer("runs");
   }
   out.forfeited_attempts = in.has("forfeited_attempts") ? in.integer("forfeited_attempts") : 0;
-  for (const char* const key :
-       {"attempts", "lock", "lock_holder", "expires_at", "runs", "forfeited_attempts"}) {
+  out.always = is_set(in, "always");
+  if (in.has("after")) {
+    MapFields after(in.map("after"));
+    for (const char* const state : {"missing", "discarded", "cancelled", k_still_running,
+                                    "retryable", "executing", "available", "scheduled"}) {
+      for (const ByteSpan id : given_list(after, state)) {
+        out.after.emplace_back(after.text_of(id), state);
+      }
+    }
+  }
+  for (const char* const key : {"attempts", "lock", "lock_holder", "expires_at", "runs",
+                                "forfeited_attempts", "after", "always"}) {
     if (in.has(key)) {
       out.json += base::format(",\"{}\":{}", key, value_json(in.value(key)));
     }
@@ -152,6 +163,71 @@ Result<Json> browse_served(io::FileSystem& files, const std::string& path, const
   return out;
 }
 
+// What a reader without the lock knows about a store's jobs.
+struct ReplayedJobs {
+  const JobTable& table;
+  const ErrorLog& errors;
+  const TermsFile& terms;
+  const QueuePolicies& policies;
+
+  // The members that the store's owner gives the job, as far as the files have them.
+  Json describe(std::uint32_t index, const JobValues& values, bool with_result) const {
+    const Job& stored = table.jobs()[index];
+    const ByteSpan definition = values.definition.bytes;
+    JobCopy copy{stored, stored.is_dependent ? plain_definition(values.definition)
+                                             : Bytes(definition.begin(), definition.end())};
+    copy.job.state = table.shown_state(stored);
+    if (copy.job.state == JobState::retryable) {
+      const auto policy = policies.find(std::string(table.text(copy.job.queue)));
+      copy.job.eligible_at =
+          retry_due_ms(copy.job, policy != policies.end() ? &policy->second : nullptr, errors);
+    }
+    Json job = job_members(copy, errors.find(stored.id, stored.inserted_at), true);
+    add_job_notes(job, stored, errors, terms);
+    add_awaited_jobs(job, stored, table, RunTable(), std::nullopt);
+    if (values.unavailable_until != k_nil) {
+      job.set("gate_retry_at", values.unavailable_until);
+    }
+    if (with_result && !values.result.empty()) {
+      job.set("result", Json::raw(value_json(values.result)));
+    }
+    return job;
+  }
+};
+
+// For `job show` without an owner, since the rows of a scan cannot say what a job waits for. Unset
+// if the store has a fault or lacks the job; the scan then reports that, as it does an error.
+Result<std::optional<model::ListedJob>> replayed_job(io::FileSystem& files, const std::string& path,
+                                                     const model::JobListing& listing) {
+  VARVE_ASSIGN(const Snapshot snapshot, take_pinned_snapshot(files, path, k_no_limit));
+  VARVE_ASSIGN(const Examination found, examine(snapshot, {.threads = 0}));
+  const auto index = found.jobs.index_of(job_id_of(listing.filter.id).value_or(JobId{}));
+  if (!index || found.verdict() != Verdict::clean) {
+    return std::nullopt;
+  }
+  ErrorLog errors(*snapshot.root);
+  TermsFile terms(*snapshot.root);
+  VARVE_TRY(errors.load(&found.jobs));
+  VARVE_TRY(terms.load());
+  VARVE_ASSIGN(const QueuePolicies policies, read_policies(*snapshot.root));
+  VARVE_ASSIGN(const Holds holds, read_holds(*snapshot.root));
+  Json job;
+  const auto take = [&](std::uint32_t, const JobValues& values) -> Result<bool> {
+    job = ReplayedJobs{found.jobs, errors, terms, policies}.describe(*index, values, true);
+    if (listing.lines) {
+      job.set("line", shown_job_line(found.jobs, *index, values, listing.int64_as_string));
+    }
+    return true;
+  };
+  VARVE_TRY(for_each_job(snapshot, found, std::array{*index}, take));
+  if (is_on_hold(holds, found.jobs.jobs()[*index])) {
+    job.set("held", true);
+  }
+  Bytes encoded;
+  VARVE_TRY(encode_json(job.text(), false, encoded));
+  return listed_job(MapFields(encoded));
+}
+
 Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, const Json& fields,
                              const model::JobBrowsing& browsing) {
   WriteRequest request;
@@ -182,6 +258,7 @@ Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, con
   const std::string& wanted = browsing.filter.error;
   VARVE_ASSIGN(const JobPage page,
                select_page(found.jobs, in, wanted.empty() ? browsing.limit : k_no_limit));
+  const ReplayedJobs replayed{found.jobs, errors, terms, policies};
   Json jobs = Json::array();
   std::size_t handled = 0;
   std::uint64_t taken = 0;
@@ -195,19 +272,7 @@ Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, con
                                wanted)) {
       return true;
     }
-    const ByteSpan definition = values.definition.bytes;
-    JobCopy copy{stored, Bytes(definition.begin(), definition.end())};
-    if (copy.job.state == JobState::retryable) {
-      const auto policy = policies.find(std::string(found.jobs.text(copy.job.queue)));
-      copy.job.eligible_at =
-          retry_due_ms(copy.job, policy != policies.end() ? &policy->second : nullptr, errors);
-    }
-    Json job = job_members(copy, error, true);
-    add_job_notes(job, stored, errors, terms);
-    if (!browsing.filter.id.empty() && !values.result.empty()) {
-      job.set("result", Json::raw(value_json(values.result)));
-    }
-    jobs.push(std::move(job));
+    jobs.push(replayed.describe(index, values, !browsing.filter.id.empty()));
     return ++taken < browsing.limit;
   };
   VARVE_TRY(for_each_job(snapshot, found, page.jobs, take));
@@ -265,6 +330,12 @@ Result<bool> ask_for_jobs(io::FileSystem& files, const std::string& path,
       fields.set("line", listing.int64_as_string ? "string" : "number");
     }
     const auto reply = ask_owner(files, path, "jobs", std::move(fields), k_listing_timeout);
+    if (!reply && !listing.filter.id.empty()) {
+      if (auto job = replayed_job(files, path, listing); job && *job) {
+        listing.take(**std::move(job));
+        return true;
+      }
+    }
     if (!reply || (after.empty() &&
                    std::min(asked, MapFields(*reply).integer("matches")) > k_max_asked_jobs)) {
       return false;

@@ -23,15 +23,17 @@ struct StateFilter {
   std::vector<JobState> states;
   std::vector<std::string> queues;
   std::vector<Id> jobs;
-  // These two are offered only by `job list`.
+  // These three are offered only by `job list`.
   std::vector<std::string> workers;
   bool newest_first = false;
+  bool as_shown = false;  // see add_shown_job_row()
 
   bool takes(const Job& job, const JobTable& table) const {
     const auto in = [](const auto& wanted, const auto& value) {
       return wanted.empty() || std::ranges::find(wanted, value) != wanted.end();
     };
-    return in(states, job.state) && in(queues, table.text(job.queue)) && in(jobs, job.id) &&
+    return in(states, as_shown ? table.shown_state(job) : job.state) &&
+           in(queues, table.text(job.queue)) && in(jobs, job.id) &&
            in(workers, table.text(job.worker));
   }
 };
@@ -56,6 +58,8 @@ Result<StateFilter> state_filter(const Predicate& predicate) {
       out.workers.push_back(term.value);
     } else if (term.name == "newest") {
       out.newest_first = true;
+    } else if (term.name == "shown") {
+      out.as_shown = true;
     } else if (term.name == "job") {
       const auto id = parse_id(term.value);
       if (!id) {
@@ -151,8 +155,13 @@ Result<ScanSummary> scan_state(const Snapshot& snapshot, const ScanRequest& requ
   order.resize(static_cast<std::size_t>(std::min<std::uint64_t>(order.size(), request.limit)));
   model::RowBatcher out(state_schema(), request, sink);
   VARVE_TRY(for_each_job(snapshot, found, order, [&](std::uint32_t index, const JobValues& values) {
-    add_job_row(jobs[index], values, out.builder(), out.wants(k_state_args_json),
-                out.wants(k_state_result_json));
+    const bool args_json = out.wants(k_state_args_json);
+    const bool result_json = out.wants(k_state_result_json);
+    if (filter.as_shown) {
+      add_shown_job_row(found.jobs, index, values, out.builder(), args_json, result_json);
+    } else {
+      add_job_row(jobs[index], values, out.builder(), args_json, result_json);
+    }
     return out.row_added();
   }));
   VARVE_ASSIGN(summary.rows, out.finish());

@@ -117,6 +117,9 @@ Result<void> read_job_options(MapFields& in, JobRequest& out) {
   VARVE_TRY(
       check("`availability_key` must be text of 1 to 128 bytes, and the job cannot be volatile"));
   VARVE_TRY(read_job_terms(in, out.terms));
+  out.after = {read_job_ids(in, "after"), is_set(in, "always")};
+  in.require(!out.after.always || is_given(in, "after"));
+  VARVE_TRY(check("`after` must be a list of job ids, and `always` a boolean that needs `after`"));
   if (in.has_unread()) {
     Bytes unknown;
     in.encode_unread(unknown);
@@ -144,6 +147,10 @@ Result<void> read_schedule_rules(MapFields& in, std::uint32_t default_attempts,
   if (request.terms.expires_at_ms != k_nil) {
     return fail(ErrorCode::invalid_argument, "invalid_options",
                 "the jobs of a schedule cannot expire at a fixed time; give `expires` instead");
+  }
+  if (!request.after.ids.empty()) {
+    return fail(ErrorCode::invalid_argument, "invalid_options",
+                "the jobs of a schedule cannot wait for other jobs");
   }
   // An id among the options has no effect: each job gets that of its due time.
   out.job = std::move(request.definition);
@@ -231,7 +238,8 @@ Result<JobRequest> read_job_request(MapFields& in, std::uint32_t default_attempt
 }
 
 Json job_request_json(const JobDefinition& definition, const std::optional<JobId>& id,
-                      const JobTerms& terms, std::optional<std::uint64_t> delay_ms) {
+                      const JobTerms& terms, std::optional<std::uint64_t> delay_ms,
+                      const Predecessors& after) {
   Json options = Json::object();
   options.set("queue", definition.queue_key)
       .set("retries",
@@ -260,6 +268,9 @@ Json job_request_json(const JobDefinition& definition, const std::optional<JobId
   }
   if (terms.has_own_timeout) {
     options.set("own_timeout", true);
+  }
+  if (!after.ids.empty()) {
+    options.set("after", job_ids_json(after.ids)).set("always", after.always);
   }
   Json out = Json::object();
   out.set("task", definition.worker_key)

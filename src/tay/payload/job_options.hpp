@@ -9,6 +9,7 @@
 
 #include "tay/payload/event.hpp"
 #include "tay/payload/map_fields.hpp"
+#include "tay/payload/predecessors.hpp"
 #include "tay/payload/schema2.hpp"
 #include "varve/json.hpp"
 #include "varve/result.hpp"
@@ -52,6 +53,9 @@ struct JobTerms {
   std::uint64_t expires_after_ms = k_nil;  // from the due time; a stored job has only the former
   bool has_own_timeout = false;            // the job's timeout replaces its task's
   bool has_expired = false;
+  // So many cancelled and missing predecessors do not stop the job, since the operator released it.
+  std::uint16_t waived_cancelled = 0;
+  std::uint16_t waived_missing = 0;
 
   bool operator==(const JobTerms&) const = default;
   bool empty() const { return *this == JobTerms(); }
@@ -60,6 +64,7 @@ struct JobTerms {
 struct JobRequest {
   JobDefinition definition;
   JobTerms terms;
+  Predecessors after;
   std::optional<JobId> id;
   std::optional<std::uint64_t> delay_ms;
 };
@@ -68,7 +73,8 @@ Result<JobRequest> read_job_request(MapFields& in, std::uint32_t default_attempt
 // Those three members. `definition.args_json` is valid JSON.
 Json job_request_json(const JobDefinition& definition, const std::optional<JobId>& id,
                       const JobTerms& terms = {},
-                      std::optional<std::uint64_t> delay_ms = std::nullopt);
+                      std::optional<std::uint64_t> delay_ms = std::nullopt,
+                      const Predecessors& after = {});
 
 // From a request `schedule`, which arrived at `now`.
 Result<ScheduleDefinition> read_schedule_request(MapFields& in, std::uint64_t now,

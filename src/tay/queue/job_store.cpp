@@ -413,7 +413,7 @@ Result<std::vector<JobInfo>> JobStore::jobs() const {
 Result<std::array<std::uint64_t, k_job_states>> JobStore::states() const {
   VARVE_ASSIGN(const auto lock, impl_->hold());
   VARVE_TRY(impl_->check_poison());
-  return impl_->engine.jobs().states();
+  return impl_->engine.shown_states();
 }
 
 Result<std::optional<std::uint64_t>> JobStore::next_due_ms() const {

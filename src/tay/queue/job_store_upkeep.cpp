@@ -298,7 +298,7 @@ Result<JobStoreStatistics> JobStore::statistics() const {
   VARVE_ASSIGN(const auto lock, impl_->hold());
   VARVE_TRY(impl_->check_poison());
   JobStoreStatistics out;
-  out.states = impl_->engine.jobs().states();
+  out.states = impl_->engine.shown_states();
   const std::uint64_t now = impl_->engine.now_ms();
   out.longest_wait_ms = now - std::min(now, impl_->engine.oldest_ready_ms());
   out.log_bytes = impl_->engine.writer().history_bytes();

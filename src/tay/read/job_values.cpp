@@ -159,4 +159,27 @@ void add_job_row(const Job& job, const JobValues& values, BatchBuilder& row, boo
   row.end_row();
 }
 
+void add_shown_job_row(const JobTable& table, std::uint32_t index, JobValues values,
+                       BatchBuilder& row, bool args_json, bool result_json) {
+  Job job = table.jobs()[index];
+  Bytes plain;
+  if (job.is_dependent) {
+    job.state = table.shown_state(job);
+    plain = plain_definition(values.definition);
+    values.definition = decode_definition(plain).value();
+  }
+  add_job_row(job, values, row, args_json, result_json);
+}
+
+std::string shown_job_line(const JobTable& table, std::uint32_t index, const JobValues& values,
+                           bool int64_as_string) {
+  BatchBuilder row(state_schema());
+  add_shown_job_row(table, index, values, row, false, false);
+  RenderOptions options;
+  options.int64_as_string = int64_as_string;
+  std::string line;
+  render_state(row.finish(), options, line);
+  return line;
+}
+
 }  // namespace varve::tay

@@ -27,5 +27,12 @@ Result<void> for_each_job(const Snapshot& snapshot, const Examination& found,
 // Adds a row of state_schema(). The last two arguments select its computed columns.
 void add_job_row(const Job& job, const JobValues& values, BatchBuilder& row, bool args_json,
                  bool result_json);
+// The same as `varve job` shows the job: with its JobTable::shown_state(), and a dependent's
+// plain_definition().
+void add_shown_job_row(const JobTable& table, std::uint32_t index, JobValues values,
+                       BatchBuilder& row, bool args_json, bool result_json);
+// Such a row as a line of `varve state`.
+std::string shown_job_line(const JobTable& table, std::uint32_t index, const JobValues& values,
+                           bool int64_as_string);
 
 }  // namespace varve::tay

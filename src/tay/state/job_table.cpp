@@ -128,6 +128,7 @@ void JobTable::remove(std::uint32_t index) {
   release_text(job.queue);
   release_text(job.worker);
   availability_keys_.erase(job.id);
+  dependents_.erase(job.id);
 }
 
 void JobTable::release_text(std::uint32_t key) {
@@ -183,6 +184,14 @@ bool JobTable::add(Job job, ByteSpan definition, std::string_view queue_key,
   if (slot.job != 0) {
     return false;
   }
+  if (worker_key.starts_with(k_dependent_prefix)) {
+    if (Predecessors after = predecessors_of(decode_definition(definition).value());
+        !after.ids.empty()) {
+      job.is_dependent = true;
+      worker_key.remove_prefix(k_dependent_prefix.size());
+      dependents_.emplace(job.id, std::move(after));
+    }
+  }
   job.queue = intern(queue_key, recent_queue_);
   job.worker = intern(worker_key, recent_worker_);
   if (keep_definitions_) {
@@ -216,6 +225,21 @@ void JobTable::change_state(Job& job, JobState to) {
 std::uint64_t JobTable::unavailable_until(const Job& job) const {
   const auto gate = job.has_availability_key ? gates_.find(availability_key(job)) : gates_.end();
   return gate == gates_.end() || gate->second.is_open ? k_nil : gate->second.retry_at;
+}
+
+std::uint64_t JobTable::ready_at(const Job& job) const {
+  std::uint64_t out = job.eligible_at;
+  if (job.is_dependent) {
+    for (const Id& id : predecessors(job).ids) {
+      if (const Job* const other = find(id); other != nullptr) {
+        if (!is_terminal(other->state)) {
+          return k_nil;
+        }
+        out = std::max(out, other->terminal_at);
+      }
+    }
+  }
+  return out;
 }
 
 std::vector<std::uint32_t> JobTable::sorted() const {

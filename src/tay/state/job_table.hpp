@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "tay/payload/event.hpp"
+#include "tay/payload/predecessors.hpp"
 #include "tay/payload/schema2.hpp"
 #include "varve/tay_job.hpp"
 #include "varve/tay_options.hpp"
@@ -39,6 +40,7 @@ struct Job {
   bool may_reuse_id : 1 = false;  // not stored: see JobEngine::run_name()
   bool retries_forever : 1 = false;
   bool has_availability_key : 1 = false;  // see JobTable::availability_key()
+  bool is_dependent : 1 = false;          // see JobTable::predecessors()
 
   std::uint64_t available_sequence = 0;
   std::uint64_t attempted_at = k_nil;
@@ -51,8 +53,8 @@ struct Job {
   std::uint32_t definition_offset = 0;
   std::uint32_t definition_length = 0;
   std::uint32_t definition_nodes = 0;
-  std::uint32_t queue = 0;  // see JobTable::text
-  std::uint32_t worker = 0;
+  std::uint32_t queue = 0;   // see JobTable::text
+  std::uint32_t worker = 0;  // the task, which for a dependent is not its `worker_key`
 
   void take_from(const DefinitionView& definition) {
     max_attempts = definition.max_attempts;
@@ -67,6 +69,11 @@ struct Job {
   std::uint64_t charge_nodes() const { return std::uint64_t{definition_nodes} + 64; }
 };
 static_assert(sizeof(Job) == 128 && alignof(Job) == 8);  // see JobList
+
+// Whether it has not ended, or can be retried.
+inline bool may_still_run(const Job& job) {
+  return !is_terminal(job.state) || job.state == JobState::discarded;
+}
 
 // Grows by pieces, so that no job ever moves and no memory is needed for a second copy of them.
 class JobList {
@@ -183,6 +190,17 @@ class JobTable {
   const std::string& availability_key(const Job& job) const {
     return availability_keys_.at(job.id);
   }
+  // Of a dependent. Valid until the job is removed.
+  const Predecessors& predecessors(const Job& job) const { return dependents_.at(job.id); }
+  const std::map<Id, Predecessors>& dependents() const { return dependents_; }
+  // Since when a waiting job has been due with all its predecessors ended; k_nil if one has not.
+  std::uint64_t ready_at(const Job& job) const;
+  // A job that waits for a predecessor is `available` in the log, and `scheduled` for its users.
+  JobState shown_state(const Job& job) const {
+    const bool waits =
+        job.is_dependent && job.state == JobState::available && ready_at(job) == k_nil;
+    return waits ? JobState::scheduled : job.state;
+  }
   // apply() keeps them up to date. A key may lack its gate, which then counts as open.
   const AvailabilityGates& gates() const { return gates_; }
   // When the closed gate of the job's key admits the next run; k_nil if it has no closed gate.
@@ -250,6 +268,7 @@ class JobTable {
   std::vector<std::uint32_t> text_uses_;
   std::vector<std::uint32_t> free_texts_;
   std::map<Id, std::string> availability_keys_;
+  std::map<Id, Predecessors> dependents_;
   AvailabilityGates gates_;
   std::uint32_t recent_queue_ = 0;
   std::uint32_t recent_worker_ = 0;

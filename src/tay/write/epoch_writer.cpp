@@ -98,12 +98,35 @@ bool has_expired(const Job& job, const Manifest& manifest) {
          job.terminal_at <= manifest.captured_at - retention_ms;
 }
 
+std::set<Id> needed_predecessors(const JobTable& jobs, const Manifest& manifest) {
+  std::vector<const Predecessors*> pending;
+  for (const auto& [id, after] : jobs.dependents()) {
+    if (const Job& job = *jobs.find(id); may_still_run(job) && !has_expired(job, manifest)) {
+      pending.push_back(&after);
+    }
+  }
+  std::set<Id> out;
+  while (!pending.empty()) {
+    const Predecessors& after = *pending.back();
+    pending.pop_back();
+    for (const Id& id : after.ids) {
+      const Job* const job = jobs.find(id);
+      const bool is_new = (job == nullptr || has_expired(*job, manifest)) && out.insert(id).second;
+      if (is_new && job != nullptr && job->is_dependent && may_still_run(*job)) {
+        pending.push_back(&jobs.predecessors(*job));
+      }
+    }
+  }
+  return out;
+}
+
 std::vector<std::uint32_t> retained_jobs(const JobTable& jobs, const Manifest& manifest) {
+  const std::set<Id> needed = needed_predecessors(jobs, manifest);
   // The ids are copied out, because comparing them in place costs a cache miss each.
   std::vector<std::tuple<std::uint64_t, std::uint64_t, std::uint32_t>> kept;
   for (std::uint32_t i = 0; i < jobs.size(); ++i) {
     const Job& job = jobs.jobs()[i];
-    if (!has_expired(job, manifest)) {
+    if (!has_expired(job, manifest) || needed.contains(job.id)) {
       kept.emplace_back(base::u64be(job.id.data()), base::u64be(job.id.data() + 8), i);
     }
   }

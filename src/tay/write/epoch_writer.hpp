@@ -11,6 +11,7 @@
 #include <chrono>
 #include <functional>
 #include <optional>
+#include <set>
 #include <span>
 
 #include "io/publish.hpp"
@@ -24,8 +25,12 @@ Result<void> check_retention(std::chrono::minutes retention);
 std::chrono::minutes retention_of(const Manifest& manifest);
 void set_retention(Manifest& manifest, std::chrono::minutes retention);
 
-// Whether an epoch with this manifest's time and retention leaves the job out.
+// Whether an epoch with this manifest's time and retention leaves the job out, unless it is among
+// the needed_predecessors().
 bool has_expired(const Job& job, const Manifest& manifest);
+// The expired or missing jobs that such an epoch needs, because it keeps a dependent of theirs that
+// may still run, and read their results.
+std::set<Id> needed_predecessors(const JobTable& jobs, const Manifest& manifest);
 // The indexes of the jobs that an epoch with this manifest's time and retention keeps, by id.
 std::vector<std::uint32_t> retained_jobs(const JobTable& jobs, const Manifest& manifest);
 

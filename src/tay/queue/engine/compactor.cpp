@@ -179,6 +179,8 @@ Result<void> Compactor::freeze(JobEngine& engine) {
   old_values_ = engine.values_.copy();
   engine.reserve_bytes_ = 0;
   frozen_.jobs = engine.jobs().size();
+  frozen_.manifest = &report_.manifest;
+  frozen_.needed = needed_predecessors(engine.jobs(), report_.manifest);
   engine.frozen_ = &frozen_;
   return {};
 }
@@ -190,12 +192,15 @@ Result<void> Compactor::select() {
   VARVE_TRY(in_parts(frozen_.jobs, [&](JobEngine& engine, std::size_t i) {
     const auto index = static_cast<Index>(i);
     const Job& job = engine.job(index);
-    if (has_expired(job, report_.manifest) && !frozen_.changed.contains(index)) {
+    const bool is_needed = frozen_.needed.contains(job.id);
+    if (has_expired(job, report_.manifest) && !is_needed && !frozen_.changed.contains(index)) {
       frozen_.past_retention.push_back(index);
       return;
     }
     kept.emplace_back(base::u32be(job.id.data()), index);
-    frozen_.first_end_ms = std::min(frozen_.first_end_ms, job.terminal_at);
+    if (!is_needed) {  // else the end of its dependent makes the next compaction due
+      frozen_.first_end_ms = std::min(frozen_.first_end_ms, job.terminal_at);
+    }
     needed_bytes_ +=
         k_snapshot_frame_bytes + job.definition_length + engine.epoch().result(index).length;
   }));
@@ -445,7 +450,7 @@ Result<CompactionReport> Compactor::run() {
   if (!request_.dry_run) {  // the same holds for their terms
     std::ignore = locked([](JobEngine& engine) { return engine.terms_->shrink(engine.jobs_); });
   }
-  return std::move(report_);
+  return report_;  // the engine still reads its manifest
 }
 
 namespace {

@@ -15,7 +15,8 @@
 //                                held has claimed its runs
 //
 // 4. A function may outlive its run in the log, as after a cancellation. A second note then keeps
-//    its job from starting, and its lock from being free, by the same table.
+//    its job and those that wait for it from starting, and its lock from being free, by the same
+//    table.
 #include <tuple>
 
 #include "tay/queue/engine/job_engine.hpp"
@@ -58,6 +59,7 @@ void JobEngine::load_leases() {
     const RunOwner owner = noted ? noted_owner(noted->lease, 0, noted->flags) : RunOwner();
     if (owner.lease != 0 && may_return(owner)) {
       runs_.inherit_function(id, owner);
+      update_waits(id, jobs_.find(id));
     } else {
       errors_.forget(NoteType::function_owner, id);
     }
@@ -103,6 +105,18 @@ void JobEngine::note_owner(Index index, const RunOwner& owner) {
 void JobEngine::note_function(const Id& id, const RunOwner& owner) {
   if (owner.lease != 0) {
     std::ignore = errors_.put_note(id, FunctionOwnerNote{owner.lease, flags_of(owner)});
+  }
+}
+
+void JobEngine::keep_function(const Job& one) {
+  if (one.state != JobState::executing || !runs_.is_free(one.id)) {
+    return;
+  }
+  if (const auto noted = errors_.find_note<RunOwnerNote>(one.id);
+      noted && noted->attempted_at == one.attempted_at && noted->lease != 0) {
+    const RunOwner owner = noted_owner(noted->lease, 0, noted->flags);
+    runs_.inherit_function(one.id, owner);
+    note_function(one.id, owner);
   }
 }
 

@@ -49,6 +49,10 @@ std::uint8_t diagnostic_of(Outcome outcome, Failure failure) {
 
 }  // namespace
 
+std::unexpected<Error> expired_job(const Id& id) {
+  return bad_call(reasons::k_unknown_job, "the job " + base::to_hex(id) + " has expired");
+}
+
 JobEngine::JobEngine(JobTable jobs, LogWriter writer, const InsertionLimits& limits,
                      EpochState epoch, std::vector<std::string> value_files)
     : jobs_(std::move(jobs)),
@@ -63,7 +67,7 @@ JobEngine::JobEngine(JobTable jobs, LogWriter writer, const InsertionLimits& lim
   writer_.owner().side_file_sync() = [terms = terms_.get()] { return terms->sync(); };
   for (Index i = 0; i < jobs_.size(); ++i) {
     first_end_ms_ = std::min(first_end_ms_, job(i).terminal_at);
-    track_key(job(i));
+    update_waits(job(i).id, &job(i));
     if (job(i).has_availability_key) {
       dependencies_.add(jobs_.availability_key(job(i)), job(i));
     }
@@ -84,8 +88,7 @@ Result<void> JobEngine::before_change(Index index) {
     return {};
   }
   if (std::ranges::binary_search(frozen_->past_retention, index)) {
-    return bad_call(reasons::k_unknown_job,
-                    "the job " + base::to_hex(job(index).id) + " has expired");
+    return expired_job(job(index).id);
   }
   if (index < frozen_->jobs) {
     frozen_->changed.try_emplace(index, job(index));
@@ -95,7 +98,6 @@ Result<void> JobEngine::before_change(Index index) {
 
 void JobEngine::after_change(const Job& job) {
   runs_.unwatch(job.id);
-  track_key(job);
   if (const auto gate = gates_.find(jobs_.text(job.queue)); gate != gates_.end()) {
     if (job.state == JobState::executing && !giving_up_) {
       gate->second.start(job.id, elapsed_ms());
@@ -108,6 +110,7 @@ void JobEngine::after_change(const Job& job) {
   } else {
     release_if_ended(job.id);
   }
+  update_waits(job.id, &job);
   first_end_ms_ = std::min(first_end_ms_, job.terminal_at);
   if (frozen_ != nullptr) {
     frozen_->first_end_ms = std::min(frozen_->first_end_ms, job.terminal_at);
@@ -118,14 +121,19 @@ void JobEngine::remove(Index index) {
   const auto last = static_cast<Index>(jobs_.size() - 1);
   has_removed_jobs_ = true;
   cached_id_ = {};
-  errors_.forget(job(index).id);
-  long_lists_.erase(job(index).id);
+  const Id id = job(index).id;
+  errors_.forget(id);
+  long_lists_.erase(id);
+  if (job(index).is_dependent) {
+    forget_dependent(job(index));
+  }
   unlist(last);
   epoch_.remove_job(index, last);
   jobs_.remove(index);
   if (index != last) {
     list(index);
   }
+  update_waits(id, nullptr);
 }
 
 bool JobEngine::is_current_run(Index index, std::uint64_t execution) const {
@@ -249,7 +257,8 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload, const 
     added.definition_nodes = static_cast<std::uint32_t>(event.definition.nodes);
     VARVE_TRY(check_retained(added));
   } else if (event.type == EventType::retried && before &&
-             job(*before).state == JobState::discarded) {
+             job(*before).state == JobState::discarded && !resuming_.contains(event.job_id)) {
+    // A full backlog does not keep a dependent from resuming, since no job could start until then.
     VARVE_TRY(check_retained(job(*before)));
   }
   VARVE_TRY(claim_space(planned, !before));
@@ -355,8 +364,14 @@ Result<JobEngine::Insertion> JobEngine::insert(const NewJob& wanted) {
     return Insertion{*existing, true};
   }
   VARVE_TRY(check_size(wanted));
+  VARVE_TRY(check_predecessors(wanted));
   VARVE_TRY(check_history(wanted.payload_bytes()));
-  VARVE_TRY(emit(wanted.event, wanted.terms));
+  Event event = wanted.event;
+  if (const auto newest = newest_with_key(event.job_id)) {  // this time orders the jobs of a key
+    event.at = std::clamp(job(*newest).inserted_at + 1, event.at, k_time_max);
+    event.due_at = event.definition.due_at(event.at);
+  }
+  VARVE_TRY(emit(event, wanted.terms));
   return Insertion{static_cast<Index>(jobs_.size() - 1), false};
 }
 
@@ -381,6 +396,9 @@ std::optional<std::uint64_t> JobEngine::idle_ms() {
   const auto until = [](std::uint64_t time, std::uint64_t now) {
     return time - std::min(time, now);
   };
+  if (!resuming_.empty() || !stopping_.empty()) {
+    return 0;
+  }
   std::optional<std::uint64_t> idle;
   if (const auto first = first_waiting()) {
     idle = until(first->first, now_ms());
@@ -422,7 +440,8 @@ Result<void> JobEngine::start(Index index) {
                     "a salvage has held the job; `varve job release` lets it start");
   }
   if (!giving_up_) {
-    VARVE_TRY(check_terms(index));
+    VARVE_TRY(resume_dependents());  // see job_graph.hpp
+    VARVE_TRY(check_turn(index));
   }
   VARVE_ASSIGN(const ByteSpan stored, load(index));
   Event event;
@@ -482,6 +501,7 @@ Result<void> JobEngine::cancel(Index index) {
     return bad_call("invalid_transition", "the job is " + std::string(to_text(state)) +
                                               "; a job that has ended cannot be cancelled");
   }
+  keep_function(job(index));
   Event event;
   event.type = EventType::cancelled;
   event.at = now_ms();
@@ -501,20 +521,6 @@ Result<void> JobEngine::retry(Index index) {
   event.due_at = event.at;
   event.mode = job(index).state == JobState::discarded ? 1 : 0;
   return emit(event, job(index));
-}
-
-Result<void> JobEngine::give_up(Index index) {
-  constexpr std::uint32_t k_max_skipped_attempts = 1000;  // each takes three records
-  const bool timed_out = job(index).diagnostic == diagnostic_of(Outcome::timeout, {});
-  const auto failure = static_cast<Failure>(job(index).diagnostic);
-  giving_up_ = !job(index).retries_forever &&
-               job(index).max_attempts - job(index).attempt <= k_max_skipped_attempts;
-  while (giving_up_) {
-    giving_up_ = job(index).state == JobState::retryable && retry(index) && start(index) &&
-                 finish(index, run_name(job(index)),
-                        timed_out ? Outcome::timeout : Outcome::worker_failure, failure);
-  }
-  return job(index).state == JobState::discarded ? Result<void>() : cancel(index);
 }
 
 Result<void> JobEngine::settle(bool as_failure) {

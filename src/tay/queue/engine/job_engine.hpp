@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -16,6 +17,8 @@
 
 #include "io/disk_reserve.hpp"
 #include "tay/queue/engine/dependency_table.hpp"
+#include "tay/queue/engine/job_graph.hpp"
+#include "tay/queue/engine/key_table.hpp"
 #include "tay/queue/engine/lock_table.hpp"
 #include "tay/queue/engine/queue_gate.hpp"
 #include "tay/queue/engine/run_table.hpp"
@@ -42,11 +45,16 @@ inline constexpr InsertionLimits k_served_limits{.payload_bytes = 2U << 20,
                                                  .nodes = k_served_argument_nodes + 100,
                                                  .args_json_bytes = 512U << 10};
 
+// Each takes three records.
+inline constexpr std::uint32_t k_max_forfeited_attempts = 1000;
+
 inline constexpr const char* k_still_running = "still_running";  // the reason of a refusal
 
 inline std::unexpected<Error> bad_call(std::string reason, std::string message) {
   return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
 }
+
+std::unexpected<Error> expired_job(const Id& id);
 
 // A job to insert, made ready without a look at the others, so that many threads can do it at once.
 struct NewJob {
@@ -61,8 +69,8 @@ struct NewJob {
 
 // A job as it was at one moment.
 struct JobCopy {
-  Job job;  // see JobEngine::shown()
-  Bytes definition;
+  Job job;           // see JobEngine::shown()
+  Bytes definition;  // of a dependent, its plain_definition()
 };
 
 // Which jobs a connected worker runs.
@@ -73,10 +81,6 @@ struct JobDemand {
   std::uint32_t last_queue = ~0U;             // a Job::queue; the first turn is that of queue 0
   bool takes_long_lists = true;               // see has_long_collection()
 };
-
-// The id for a job with a unique key: a mark, 9 bytes that derive from the task and the key, and
-// the end of `random`. The key thus needs no place in the format.
-Id keyed_job_id(std::string_view task, std::string_view key, const Id& random);
 
 // Whether the job's expiry applies, or has applied.
 bool may_expire(const Job& job, const JobTerms& terms);
@@ -143,6 +147,26 @@ class JobEngine {
   // How many have been discarded since the last call.
   std::uint64_t take_missed_starts() { return std::exchange(missed_starts_, 0); }
 
+  // Jobs that wait for other jobs; see job_precedence.cpp.
+
+  // Whether insert() would accept the job's predecessors, once those in the sorted list `pending`
+  // are stored.
+  Result<void> check_predecessors(const NewJob& job, std::span<const Id> pending = {}) const;
+  // Retries the dependents of retried jobs, and discards those of failed ones.
+  Result<void> follow_predecessors(std::uint64_t max_stops = k_no_limit);
+  // Whether a predecessor or a job of its key keeps this waiting job from starting.
+  bool waits_for_jobs(const Job& job) const;
+  // The latter.
+  std::optional<Id> key_blocker(const Job& job) const;
+  // Whether the store lacks a predecessor that the operator has not waived.
+  bool has_lost_predecessor(const Job& job) const;
+  // The newest job that has not ended, and has the key of this keyed_job_id().
+  std::optional<Index> newest_with_key(const Id& id) const;
+  // The job of the same key whose next run would do the work of this one.
+  Result<std::optional<Index>> job_to_merge_with(const NewJob& job) const;
+  // The number of jobs in each JobTable::shown_state().
+  std::array<std::uint64_t, k_job_states> shown_states() const;
+
   // Reads the policies, the holds, the terms and the notes. Until then no queue has a policy.
   Result<void> load_policies();
   QueuePolicies policies() const;
@@ -153,14 +177,13 @@ class JobEngine {
   std::optional<std::uint64_t> rate_wait_ms(std::uint64_t time) const;
   // The jobs that wait for the operator after a salvage, and cannot start.
   const Holds& holds() const { return holds_; }
-  // Ends their holds; durable when it returns, without a commit.
+  // Ends their holds, and waives their predecessors that are missing, or were cancelled while held.
+  // Durable when it returns, without a commit.
   Result<void> release_holds(std::span<const Index> jobs);
   // What the job's queue makes it wait if its current attempt fails.
   std::uint64_t backoff_ms(const Job& job) const;
   // Replaces the wait of a retryable job.
   Result<void> retry_in(Index job, std::uint64_t wait_ms);
-  // A job that has not ended, and has the key of this keyed_job_id().
-  std::optional<Index> live_job_with_key(const Id& id) const;
 
   // A job that is in use is not offered as ready, whatever its state. This is not stored.
   void set_in_use(const Id& id, bool is_used);
@@ -186,10 +209,11 @@ class JobEngine {
   }
   Result<void> cancel(Index job);
   Result<void> retry(Index job);
-  // The same for a program or an operator. Both refuse with `still_running` until the function of
-  // the last run is known to have ended, because whoever found its work undone may yet be wrong.
+  // The same for a program or an operator, which also resumes the job's dependents. Both refuse
+  // with `still_running` until the function of the last run is known to have ended, because whoever
+  // found its work undone may yet be wrong, and refuse a job that a predecessor would stop again.
   Result<void> retry_on_request(Index job);
-  Result<void> check_function_has_ended(Index job) const;
+  Result<void> check_retry(Index job) const;
   // Discards a retryable job. The format allows that only after the last attempt, so the remaining
   // ones are logged as failed. If they are too many, or one is refused, the job is cancelled.
   Result<void> give_up(Index job);
@@ -292,12 +316,12 @@ class JobEngine {
   const EpochState& epoch() const { return epoch_; }
   const Job& job(Index index) const { return jobs_.jobs()[index]; }
   const JobTable& jobs() const { return jobs_; }
-  // With `execution` and `eligible_at` as JobInfo has them.
+  // With `state`, `execution` and `eligible_at` as JobInfo has them.
   Job shown(Index index) const;
   Result<JobCopy> copy(Index index) const;
   // The scheduled or retryable job that becomes due first, after the time at which it does.
   std::optional<std::pair<std::uint64_t, Index>> first_waiting() const;
-  // Since when the oldest available job outside the paused queues has been eligible; k_nil if there
+  // Since when the oldest available job outside the paused queues has been ready; k_nil if there
   // is none.
   std::uint64_t oldest_ready_ms();
   LogWriter& writer() { return writer_; }
@@ -311,6 +335,8 @@ class JobEngine {
     std::map<Index, Job> changed;        // as they were before their first change
     std::vector<Index> past_retention;   // ascending; these must not change any more
     std::uint64_t first_end_ms = k_nil;  // among the others
+    const Manifest* manifest = nullptr;  // of the new epoch
+    std::set<Id> needed;                 // see needed_predecessors()
   };
 
   Result<void> before_change(Index job);
@@ -326,7 +352,6 @@ class JobEngine {
   std::uint64_t start_wait_ms(const Job& job);
   void apply_policies(const QueuePolicies& policies);
   std::uint64_t due_ms(const Job& job) const;
-  void track_key(const Job& job);
   bool is_listed(const Job& job) const;
   void list(Index job);
   void unlist(Index job);
@@ -340,9 +365,29 @@ class JobEngine {
   void apply_gates();
   // Follows the clock, and wakes the jobs of open gates. Returns their number.
   Result<std::uint64_t> tend_gates(std::uint64_t max_jobs);
+  // Call after a change of a job, or of its use. `job` is null if the store no longer has it.
+  void update_waits(const Id& id, const Job* job);
+  // Acts on what the job waits for now.
+  void review(const Id& id);
+  // The same for all dependents, of which it holds those that have lost a predecessor.
+  void review_dependents();
+  void forget_dependent(const Job& job);
+  Standing standing(const Id& id) const;
+  Turn turn(const Job& dependent) const;
+  bool has_failed_predecessor(const Job& job) const;
+  std::string cause_of_stop(const Job& dependent) const;
+  bool is_being_removed(Index job) const;
+  Result<void> resume_dependents();
+  Result<void> stop_dependent(Index job);
+  Result<void> waive_predecessors(const Job& dependent);
+  // Logs the next attempt of an available job as failed.
+  Result<void> fail_without_run(Index job);
+  Result<void> check_function_has_ended(Index job) const;
+  const JobTerms& terms_or_none(const Job& job) const;
   Result<void> load_terms();
   Result<void> store_terms(const Event& insertion, JobTerms terms);
-  Result<void> check_terms(Index index) const;
+  // Whether no other job keeps this one from starting.
+  Result<void> check_turn(Index index) const;
   const std::string* lock_of(const Job& job) const;
   bool is_locked_out(const Job& job) const;
   // Runs `change` on the lock table, and keeps the indexes in step with the lock's candidates.
@@ -367,6 +412,8 @@ class JobEngine {
   bool may_return(const RunOwner& owner);
   void end_inherited_functions(const std::function<bool(const RunOwner&)>& has_ended);
   Result<void> end_abandoned_runs();
+  // Call before an executing job is cancelled whose worker may be out of reach.
+  void keep_function(const Job& job);
   // False if no worker can still have the run of this executing job.
   bool inherit(const Job& job);
 
@@ -384,6 +431,11 @@ class JobEngine {
   std::unique_ptr<TermsFile> terms_;  // the writer syncs it, so its address must not change
   LockTable locks_;
   DependencyTable dependencies_;
+  JobGraph graph_;
+  KeyTable keys_;
+  std::set<Id> resuming_;  // these three have dependents, and review() keeps them up to date
+  std::set<Id> stopping_;
+  std::set<Id> shown_as_scheduled_;
   std::set<std::pair<std::uint64_t, Index>> start_deadlines_;  // the listed jobs, by their expiry
   std::uint64_t missed_starts_ = 0;
   std::set<Id> long_lists_;  // the jobs whose arguments has_long_collection()
@@ -397,7 +449,6 @@ class JobEngine {
   std::map<Index, std::uint64_t> deferred_until_;
   std::map<std::string, QueueGate, std::less<>> gates_;
   std::uint64_t policy_changes_ = 0;
-  std::set<Id> keyed_;        // the live jobs whose ids have the mark of keyed_job_id()
   Frozen* frozen_ = nullptr;  // during a compaction
   Bytes payload_;             // used again
   bool giving_up_ = false;    // these starts do not count against a rate
@@ -428,7 +479,8 @@ inline Budgets without_retained(Budgets budgets) {
 }
 
 // The definition as canonical bytes. ErrorCode::invalid_argument, reason `invalid_definition`.
-Result<Bytes> encode_job_definition(const JobDefinition& definition);
+Result<Bytes> encode_job_definition(const JobDefinition& definition,
+                                    const Predecessors& after = {});
 // A job as a program sees it.
 JobInfo job_info(const Job& job, const DefinitionView& definition);
 inline JobInfo job_info(const JobCopy& from) {

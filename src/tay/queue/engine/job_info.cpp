@@ -42,7 +42,7 @@ std::string exceeded_by_args(std::string_view limit, const EventBudget& budget) 
 
 }  // namespace
 
-Result<Bytes> encode_job_definition(const JobDefinition& definition) {
+Result<Bytes> encode_job_definition(const JobDefinition& definition, const Predecessors& after) {
   Bytes args;
   args.reserve(2 * definition.args_json.size() + k_counted_head_bytes);
   if (auto encoded = encode_json(definition.args_json, false, args); !encoded) {
@@ -77,7 +77,7 @@ Result<Bytes> encode_job_definition(const JobDefinition& definition) {
   Bytes out;
   out.reserve(k_definition_frame_bytes + args.size() + fields.worker_key.size() +
               fields.queue_key.size());
-  encode_definition(fields, out);
+  VARVE_TRY(encode_dependent(fields, after, out));
   return out;
 }
 

@@ -8,8 +8,8 @@
 namespace varve::tay {
 
 bool JobEngine::is_listed(const Job& job) const {
-  return job.state != JobState::available ||
-         (runs_.is_free(job.id) && !is_on_hold(holds_, job) && is_admitted(job));
+  return job.state != JobState::available || (runs_.is_free(job.id) && !is_on_hold(holds_, job) &&
+                                              is_admitted(job) && !waits_for_jobs(job));
 }
 
 ReadyIndex JobEngine::make_index(ReadyIndex::Kind kind, std::optional<bool> long_lists) const {
@@ -108,10 +108,12 @@ void JobEngine::set_in_use(const Id& id, bool is_used) {
     }
     release_if_ended(id);
   }
-  if (const auto index = jobs_.index_of(id)) {
+  const auto index = jobs_.index_of(id);
+  if (index) {
     unlist(*index);
     list(*index);
   }
+  update_waits(id, index ? &job(*index) : nullptr);
 }
 
 const ReadyIndex& JobEngine::by_queue() {
@@ -134,7 +136,7 @@ std::uint64_t JobEngine::oldest_ready_ms() {
   const auto consider = [&](Index index) {
     if (const QueueGate* const gate = gate_of(job(index));
         gate == nullptr || !gate->policy().paused) {
-      out = std::min(out, job(index).eligible_at);
+      out = std::min(out, jobs_.ready_at(job(index)));
     }
   };
   if (by_worker_) {
@@ -155,7 +157,10 @@ std::optional<std::pair<std::uint64_t, JobEngine::Index>> JobEngine::first_waiti
 
 Result<std::optional<JobEngine::Index>> JobEngine::next_ready(std::string_view queue_key) {
   VARVE_TRY(make_due_available());
-  VARVE_TRY(forfeit_expired());
+  do {  // either may leave work for the other
+    VARVE_TRY(follow_predecessors());
+    VARVE_TRY(forfeit_expired());
+  } while (!stopping_.empty());
   const auto queue = jobs_.text_index(queue_key);
   const auto first = queue ? by_queue().first(*queue, *queue) : std::nullopt;
   return first && start_wait_ms(job(*first)) == 0 ? first : std::nullopt;
@@ -180,7 +185,7 @@ bool JobEngine::may_run(const JobDemand& demand, const Job& one) {
   return (demand.all_tasks || demand.tasks.contains(jobs_.text(one.worker))) &&
          (demand.queues.empty() || demand.queues.contains(jobs_.text(one.queue))) &&
          (demand.takes_long_lists || !has_long_list(one)) && start_wait_ms(one) == 0 &&
-         !is_locked_out(one) && is_admitted(one);
+         !is_locked_out(one) && is_admitted(one) && !waits_for_jobs(one);
 }
 
 std::optional<JobEngine::Index> JobEngine::first_ready_for(const JobDemand& demand) {

@@ -1,50 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The rules that a JobEngine adds to the format's: policies of queues, holds, retries, unique keys.
+// The rules that a JobEngine adds to the format's: policies of queues, holds and retries.
 #include <algorithm>
 #include <tuple>
 
 #include "base/ensure.hpp"
-#include "tay/payload/job_options.hpp"
 #include "tay/queue/engine/job_engine.hpp"
 #include "tay/queue/files/policy_file.hpp"
 
 namespace varve::tay {
-
-namespace {
-
-// Stored ids depend on both. A random id that has the mark by chance costs only its index entry.
-constexpr std::byte k_keyed_id_mark{0x6b};
-constexpr std::ptrdiff_t k_keyed_id_prefix_bytes = 10;
-
-}  // namespace
-
-Id keyed_job_id(std::string_view task, std::string_view key, const Id& random) {
-  Id out = random;
-  const Id digest = derived_job_id("unique", std::string(task) + '\0' + std::string(key));
-  std::copy_n(digest.begin(), k_keyed_id_prefix_bytes, out.begin());
-  out.front() = k_keyed_id_mark;
-  return out;
-}
-
-void JobEngine::track_key(const Job& one) {
-  if (one.id.front() != k_keyed_id_mark) {
-    return;
-  }
-  if (is_terminal(one.state)) {
-    keyed_.erase(one.id);
-  } else {
-    keyed_.insert(one.id);
-  }
-}
-
-std::optional<JobEngine::Index> JobEngine::live_job_with_key(const Id& id) const {
-  Id lowest{};
-  std::copy_n(id.begin(), k_keyed_id_prefix_bytes, lowest.begin());
-  const auto found = keyed_.lower_bound(lowest);
-  const bool matches = found != keyed_.end() &&
-                       std::equal(id.begin(), id.begin() + k_keyed_id_prefix_bytes, found->begin());
-  return matches ? jobs_.index_of(*found) : std::nullopt;
-}
 
 const QueueGate* JobEngine::gate_of(const Job& one) const {
   const auto found = gates_.find(jobs_.text(one.queue));
@@ -104,8 +67,11 @@ Result<void> JobEngine::check_function_has_ended(Index index) const {
 }
 
 Result<void> JobEngine::retry_on_request(Index index) {
-  VARVE_TRY(check_function_has_ended(index));
-  return retry(index);
+  VARVE_TRY(check_retry(index));
+  VARVE_TRY(retry(index));
+  // At once, or a caller that awaits a dependent's result would get its old failure.
+  std::ignore = resume_dependents();  // which precedes each start too
+  return {};
 }
 
 // A new gate learns of recent runs from the jobs, so that a restart does not renew a rate.
@@ -145,22 +111,27 @@ Result<void> JobEngine::load_policies() {
   VARVE_ENSURE(!by_queue_ && !by_worker_);  // they would offer the held jobs
   apply_policies(stored);
   apply_gates();
-  return load_terms();
+  VARVE_TRY(load_terms());
+  review_dependents();
+  return {};
 }
 
 Result<void> JobEngine::release_holds(std::span<const Index> jobs) {
   Holds rest = holds_;
   std::erase_if(rest, [this](const auto& hold) { return jobs_.find(hold.first) == nullptr; });
+  VARVE_TRY(writer_.owner().check());
   for (const Index index : jobs) {
     rest.erase(job(index).id);
+    if (job(index).is_dependent) {
+      VARVE_TRY(waive_predecessors(job(index)));
+    }
   }
-  VARVE_TRY(writer_.owner().check());
+  VARVE_TRY(terms_->sync());
   VARVE_TRY(write_holds(writer_.owner().root(), rest));
   holds_ = std::move(rest);
   ++policy_changes_;  // wakes the callers that wait for a job
   for (const Index index : jobs) {
-    unlist(index);
-    list(index);
+    review(job(index).id);
   }
   apply_gates();
   return {};

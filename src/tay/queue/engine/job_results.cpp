@@ -77,6 +77,7 @@ Result<ByteSpan> JobEngine::load(Index index) {
 
 Job JobEngine::shown(Index index) const {
   Job out = job(index);
+  out.state = jobs_.shown_state(out);
   out.execution = run_name(out);
   out.eligible_at = due_ms(out);
   return out;
@@ -84,7 +85,9 @@ Job JobEngine::shown(Index index) const {
 
 Result<JobCopy> JobEngine::copy(Index index) const {
   VARVE_ASSIGN(const ByteSpan bytes, definition(index));
-  return JobCopy{shown(index), Bytes(bytes.begin(), bytes.end())};
+  return JobCopy{shown(index), job(index).is_dependent
+                                   ? plain_definition(decode_definition(bytes).value())
+                                   : Bytes(bytes.begin(), bytes.end())};
 }
 
 Result<ByteSpan> JobEngine::result(Index index) const {
@@ -92,7 +95,7 @@ Result<ByteSpan> JobEngine::result(Index index) const {
     const auto error = last_error(index);
     return error ? lead + error->message : std::string();
   };
-  switch (const JobState state = job(index).state) {
+  switch (const JobState state = jobs_.shown_state(job(index))) {
     case JobState::completed:
       if (const StoredResult stored = epoch_.result(index); stored.length != 0) {
         return read_value(job(index).id, stored.place, stored.length);

@@ -122,7 +122,7 @@ bool JobEngine::keeps_its_turn(const Job& one) const {
   const bool waits = one.state == JobState::retryable || one.state == JobState::available;
   // A closed gate may wait for a later job of the same lock.
   return waits && !one.has_availability_key && one.attempted_at != k_nil &&
-         lock_of(one) != nullptr && !is_on_hold(holds_, one) &&
+         lock_of(one) != nullptr && !is_on_hold(holds_, one) && !waits_for_jobs(one) &&
          errors_.find_note<CrashesNote>(one.id) == CrashesNote{one.attempted_at, 1};
 }
 
@@ -133,7 +133,11 @@ std::vector<JobEngine::Index> JobEngine::older_with_same_lock(Index index) const
   return out;
 }
 
-Result<void> JobEngine::check_terms(Index index) const {
+Result<void> JobEngine::check_turn(Index index) const {
+  if (!is_terminal(job(index).state) && waits_for_jobs(job(index))) {
+    return bad_call("invalid_transition",
+                    "the job waits for other jobs, which `varve job show` names");
+  }
   if (is_locked_out(job(index))) {
     return bad_call("invalid_transition",
                     "the job " + base::to_hex(*lock_holder(job(index))) + " holds this job's lock");
@@ -147,6 +151,28 @@ bool JobEngine::has_expired(Index index) const {
          (terms->has_expired || terms->expires_at_ms <= now_ms());
 }
 
+Result<void> JobEngine::give_up(Index index) {
+  const bool timed_out = job(index).diagnostic == k_code_timeout;
+  const auto failure = static_cast<Failure>(job(index).diagnostic);
+  giving_up_ = !job(index).retries_forever &&
+               job(index).max_attempts - job(index).attempt <= k_max_forfeited_attempts;
+  while (giving_up_) {
+    giving_up_ = job(index).state == JobState::retryable && retry(index) && start(index) &&
+                 finish(index, run_name(job(index)),
+                        timed_out ? Outcome::timeout : Outcome::worker_failure, failure);
+  }
+  return job(index).state == JobState::discarded ? Result<void>() : cancel(index);
+}
+
+Result<void> JobEngine::fail_without_run(Index index) {
+  giving_up_ = true;
+  const Result<void> started = start(index);
+  giving_up_ = false;
+  VARVE_TRY(started);
+  time_run(job(index).id, 0);  // so that the run also ends if the disk refuses the next record
+  return finish(index, run_name(job(index)), Outcome::worker_failure, Failure::returned_error);
+}
+
 Result<void> JobEngine::forfeit(Index index) {
   const Job& one = job(index);
   if (JobTerms terms = *terms_->find(one); !std::exchange(terms.has_expired, true)) {
@@ -154,14 +180,13 @@ Result<void> JobEngine::forfeit(Index index) {
     VARVE_TRY(io::with_reserve(writer_.owner().root(), k_snapshot_frame_bytes,
                                [&] { return terms_->put(one.id, one.inserted_at, terms); }));
   }
-  giving_up_ = true;
-  const Result<void> started = start(index);
-  giving_up_ = false;
-  VARVE_TRY(started);
-  ++missed_starts_;
-  std::ignore = errors_.put(one, {"the job expired before it started", "", one.attempt, now_ms()});
-  time_run(one.id, 0);  // so that the run also ends if the disk refuses the next record
-  VARVE_TRY(finish(index, run_name(one), Outcome::worker_failure, Failure::returned_error));
+  const Result<void> failed = fail_without_run(index);
+  if (one.state != JobState::available) {
+    ++missed_starts_;
+    std::ignore =
+        errors_.put(one, {"the job expired before it started", "", one.attempt, now_ms()});
+  }
+  VARVE_TRY(failed);
   if (one.state == JobState::retryable) {
     return give_up(index);
   }

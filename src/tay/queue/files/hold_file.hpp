@@ -17,9 +17,13 @@ namespace varve::tay {
 // The time of insertion of each job, which distinguishes it from a later one with the same id.
 using Holds = std::map<Id, std::uint64_t>;
 
-inline bool is_on_hold(const Holds& holds, const Job& job) {
+// Also for a job that has ended since. Its hold applies again if it is retried.
+inline bool has_hold(const Holds& holds, const Job& job) {
   const auto found = holds.find(job.id);
-  return found != holds.end() && found->second == job.inserted_at && !is_terminal(job.state);
+  return found != holds.end() && found->second == job.inserted_at;
+}
+inline bool is_on_hold(const Holds& holds, const Job& job) {
+  return has_hold(holds, job) && !is_terminal(job.state);
 }
 
 // Empty without the file. ErrorCode::damaged, reason `damaged_holds`, unless it is intact.

@@ -39,6 +39,11 @@ constexpr std::size_t k_terms_lock_offset = k_terms_body_fields * sizeof(std::ui
 constexpr std::uint32_t k_max_terms_payload_bytes = 4096;
 constexpr std::uint64_t k_own_timeout_flag = 1;
 constexpr std::uint64_t k_expired_flag = 2;
+// The upper half of the flags is two counts.
+constexpr unsigned k_waived_cancelled_shift = 32;
+constexpr unsigned k_waived_missing_shift = 48;
+constexpr std::uint64_t k_known_terms_flags =
+    k_own_timeout_flag | k_expired_flag | k_u64_max << k_waived_cancelled_shift;
 
 std::uint64_t terms_number(std::string_view numbers, std::size_t position) {
   return base::u64be(base::as_bytes(numbers.substr(position * sizeof(std::uint64_t))).data());
@@ -75,7 +80,9 @@ void TermsFile::encode(const Key& key, const Entry& entry, const Extent& extent,
     fields.u64be(terms.expires_at_ms);
     fields.u64be(terms.expires_after_ms);
     fields.u64be(entry.unknown_flags | (terms.has_own_timeout ? k_own_timeout_flag : 0) |
-                 (terms.has_expired ? k_expired_flag : 0));
+                 (terms.has_expired ? k_expired_flag : 0) |
+                 std::uint64_t{terms.waived_cancelled} << k_waived_cancelled_shift |
+                 std::uint64_t{terms.waived_missing} << k_waived_missing_shift);
     fields.text(terms.lock);
   } else {
     fields.text(entry.unknown_body);
@@ -94,9 +101,13 @@ bool TermsFile::decode_body(const Key& key, std::string_view body, Entry& entry)
   }
   const std::uint64_t flags = terms_number(body, k_terms_flags);
   entry.terms = {std::string(body.substr(k_terms_lock_offset)),
-                 terms_number(body, k_terms_expires_at), terms_number(body, k_terms_expires_after),
-                 (flags & k_own_timeout_flag) != 0, (flags & k_expired_flag) != 0};
-  entry.unknown_flags = flags & ~(k_own_timeout_flag | k_expired_flag);
+                 terms_number(body, k_terms_expires_at),
+                 terms_number(body, k_terms_expires_after),
+                 (flags & k_own_timeout_flag) != 0,
+                 (flags & k_expired_flag) != 0,
+                 static_cast<std::uint16_t>(flags >> k_waived_cancelled_shift),
+                 static_cast<std::uint16_t>(flags >> k_waived_missing_shift)};
+  entry.unknown_flags = flags & ~k_known_terms_flags;
   return entry.terms.lock.empty() || is_key(entry.terms.lock);
 }
 

@@ -7,6 +7,7 @@
 // `unclaimed`, and sends `explain` with a stack or a signal, before or after the run's end. It
 // adds `timed_out` if it has killed the process, whose run a new server may not yet have timed.
 #include <algorithm>
+#include <map>
 #include <tuple>
 #include <utility>
 
@@ -67,6 +68,38 @@ void add_job_notes(Json& out, const Job& job, const ErrorLog& errors, const Term
   }
   if (own != nullptr && may_expire(job, *own)) {
     out.set("expires_at", own->expires_at_ms);
+  }
+}
+
+void add_awaited_jobs(Json& out, const Job& job, const JobTable& table, const RunTable& runs,
+                      const std::optional<Id>& key_blocker) {
+  std::map<std::string_view, std::vector<Id>> by_state;
+  const auto add = [&](const Id& id) {
+    const Job* const other = table.find(id);
+    if (const Standing standing = standing_of(other, runs.is_free(id));
+        standing != Standing::completed) {
+      by_state[standing == Standing::missing         ? "missing"
+               : standing == Standing::still_running ? k_still_running
+                                                     : to_text(table.shown_state(*other))]
+          .push_back(id);
+    }
+  };
+  if (job.is_dependent) {
+    if (table.predecessors(job).always) {
+      out.set("always", true);
+    }
+    if (may_still_run(job)) {  // else they may have expired
+      std::ranges::for_each(table.predecessors(job).ids, add);
+    }
+  } else if (key_blocker && !is_terminal(job.state) && job.state != JobState::executing) {
+    add(*key_blocker);
+  }
+  Json after;
+  for (const auto& [state, ids] : by_state) {
+    after.set(std::string(state), job_ids_json(ids));
+  }
+  if (!after.is_null()) {
+    out.set("after", std::move(after));
   }
 }
 

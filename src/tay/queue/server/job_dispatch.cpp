@@ -18,7 +18,7 @@ using RunState = JobPeer::Run::State;
 constexpr std::uint64_t k_max_silence_ms = 3'600'000;
 // So that requests are answered while very many jobs become due.
 constexpr std::uint64_t k_max_due_per_round = 4096;
-constexpr std::uint64_t k_max_expired_per_round = 256;
+constexpr std::uint64_t k_max_forfeits_per_round = 256;
 
 Json run_json(std::string_view id, const JobPeer::Run& run) {
   Json out = Json::object();
@@ -320,7 +320,8 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
   Result<void> written = engine_.with_space([&]() -> Result<void> {
     VARVE_TRY(engine_.expire_overdue());
     VARVE_TRY(engine_.make_due_available(k_max_due_per_round));
-    return engine_.forfeit_expired(k_max_expired_per_round);
+    VARVE_TRY(engine_.follow_predecessors(k_max_forfeits_per_round));
+    return engine_.forfeit_expired(k_max_forfeits_per_round);
   });
   const std::optional<std::uint64_t> lease_ms = watch_leases();
   for (JobPeer* peer : peers) {

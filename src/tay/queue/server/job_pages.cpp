@@ -91,8 +91,9 @@ Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t 
   for (JobEngine::Index index = end; index-- > first;) {
     const Job& job = table.jobs()[index];
     const JobRank rank = job_rank(job.id, job.inserted_at, out.newest);
-    if ((states != 0 && (states >> static_cast<unsigned>(job.state) & 1U) == 0) || rank <= after ||
-        (!any_task && task != job.worker) || (only_held && !is_on_hold(holds, job)) ||
+    if ((states != 0 && (states >> static_cast<unsigned>(table.shown_state(job)) & 1U) == 0) ||
+        rank <= after || (!any_task && task != job.worker) ||
+        (only_held && !is_on_hold(holds, job)) ||
         (!queues.empty() && std::ranges::count(queues, std::optional(job.queue)) == 0)) {
       continue;
     }
@@ -143,7 +144,6 @@ bool has_wanted_error(const JobEngine& engine, const JobPage& page, JobEngine::I
                                page.error);
 }
 
-// The job's line in `varve state`.
 Result<std::string> job_state_line(const JobEngine& engine, JobEngine::Index index,
                                    bool int64_as_string) {
   VARVE_ASSIGN(const ByteSpan definition, engine.definition(index));
@@ -153,13 +153,7 @@ Result<std::string> job_state_line(const JobEngine& engine, JobEngine::Index ind
   if (engine.epoch().result(index).length != 0) {
     VARVE_ASSIGN(values.result, engine.result(index));
   }
-  BatchBuilder row(state_schema());
-  add_job_row(engine.job(index), values, row, false, false);
-  RenderOptions options;
-  options.int64_as_string = int64_as_string;
-  std::string line;
-  render_state(row.finish(), options, line);
-  return line;
+  return shown_job_line(engine.jobs(), index, values, int64_as_string);
 }
 
 }  // namespace
@@ -208,7 +202,7 @@ Result<Json> JobProtocol::change_jobs(Request& request) {
       return {};
     }
     if (only_count) {
-      return engine_.check_function_has_ended(index);
+      return engine_.check_retry(index);
     }
     if (!stops) {
       return cancels ? engine_.cancel(index) : engine_.retry_on_request(index);
@@ -243,7 +237,8 @@ Result<Json> JobProtocol::change_jobs(Request& request) {
   return reply;
 }
 
-// All in one page, because each release writes the remaining holds.
+// All in one page, because each release writes the remaining holds. A predecessor that is missing
+// may never have run, so its dependent is released only by its id; filters name it as `skipped`.
 Result<Json> JobProtocol::release_jobs(Request& request) {
   const bool only_count = is_set(request.in, "dry_run");
   VARVE_ASSIGN(JobPage page, select_page(engine_.jobs(), request.in, k_no_limit, engine_.holds()));
@@ -251,10 +246,20 @@ Result<Json> JobProtocol::release_jobs(Request& request) {
     return !is_on_hold(engine_.holds(), engine_.job(index)) ||
            !has_wanted_error(engine_, page, index);
   });
+  std::vector<JobId> skipped;
+  std::erase_if(page.jobs, [&](JobEngine::Index index) {
+    if (is_given(request.in, "job_id") || !engine_.has_lost_predecessor(engine_.job(index))) {
+      return false;
+    }
+    skipped.push_back(engine_.job(index).id);
+    return true;
+  });
   if (!only_count && !page.jobs.empty()) {
     VARVE_TRY(engine_.release_holds(page.jobs));
   }
-  return std::move(Json::object().set("released", std::uint64_t{page.jobs.size()}));
+  return std::move(Json::object()
+                       .set("released", std::uint64_t{page.jobs.size()})
+                       .set("skipped", job_ids_json(skipped)));
 }
 
 }  // namespace varve::tay

@@ -204,6 +204,7 @@ class JobProtocol {
   Result<Json> hello(Request& request);
   Result<Json> change_tasks(Request& request);
   Result<Json> enqueue(Request& request);
+  Result<Json> check_job(Request& request);
   Result<Json> status(Request& request);
   Result<Json> result(Request& request);
   Result<Json> cancel_or_retry(Request& request);

@@ -24,9 +24,6 @@ constexpr std::size_t k_max_process_name_bytes = 64;
 constexpr std::uint64_t k_max_peer_capacity = 65'535;
 // Refusals for one reason are logged this often.
 constexpr std::uint64_t k_refusal_note_interval_ms = 10'000;
-// From here to a thousand times as much, a time is after 1973 in seconds and before in
-// milliseconds.
-constexpr std::uint64_t k_min_seconds_like = 100'000'000;
 
 template <class T>
 Json optional_json(const std::optional<T>& value) {
@@ -79,6 +76,7 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
       Route{"register_tasks", "tasks_registered", &JobProtocol::change_tasks},
       Route{"unregister_tasks", "tasks_unregistered", &JobProtocol::change_tasks},
       Route{"enqueue", "enqueued", &JobProtocol::enqueue},
+      Route{"check_job", "job_checked", &JobProtocol::check_job},
       Route{"status", "status", &JobProtocol::status},
       Route{"result", "result", &JobProtocol::result},
       Route{"cancel", "cancelled", &JobProtocol::cancel_or_retry},
@@ -306,6 +304,7 @@ Result<Json> JobProtocol::job_json(JobEngine::Index index, bool full) const {
   if (const Id* const holder = engine_.lock_holder(stored)) {
     job.set("lock_holder", base::to_hex(*holder));
   }
+  add_awaited_jobs(job, stored, engine_.jobs(), engine_.runs(), engine_.key_blocker(stored));
   return job;
 }
 
@@ -354,48 +353,9 @@ Result<Json> JobProtocol::job_reply(Request& request, JobEngine::Index index) co
   const Job& info = engine_.job(index);
   Json out = Json::object();
   out.set("job_id", base::to_hex(info.id))
-      .set("status", to_text(info.state))
+      .set("status", to_text(engine_.jobs().shown_state(info)))
       .set("job", std::move(job));
   return out;
-}
-
-Result<Json> JobProtocol::enqueue(Request& request) {
-  VARVE_ASSIGN(
-      JobRequest wanted,
-      read_job_request(request.in, request.peer.is_varve ? k_varve_attempts : k_tay_attempts));
-  JobId id = wanted.id ? *wanted.id : engine_.new_id();
-  if (is_given(request.in, "unique")) {
-    id = keyed_job_id(wanted.definition.worker_key, request.in.text("unique"), id);
-    if (!request.in.good()) {
-      return bad_call("invalid_options", "`unique` must be text");
-    }
-    if (const auto live = engine_.live_job_with_key(id)) {
-      VARVE_ASSIGN(Json reply, job_reply(request, *live));
-      return std::move(reply.set("existed", true));
-    }
-  }
-  // A repeated submission is the same job, whichever default applied to the first.
-  if (const Job* const first = engine_.jobs().find(id);
-      first != nullptr &&
-      (first->max_attempts == k_tay_attempts || first->max_attempts == k_varve_attempts)) {
-    VARVE_ASSIGN(wanted, read_job_request(request.in, first->max_attempts));
-  }
-  if (const std::uint64_t at = wanted.definition.scheduled_at_ms.value_or(0);
-      at >= k_min_seconds_like && at < k_min_seconds_like * 1000) {
-    notes_.push_back("job " + base::to_hex(id) + ": `run_at` " + std::to_string(at) +
-                     " looks like seconds, but is read as milliseconds; the job runs at once");
-  }
-  if (wanted.delay_ms) {
-    // A repeated submission keeps the time of the first, or its definition would differ.
-    wanted.definition.scheduled_at_ms =
-        engine_.scheduled_at_ms(id).value_or(engine_.now_ms() + *wanted.delay_ms);
-  }
-  VARVE_ASSIGN(const Bytes definition, encode_job_definition(wanted.definition));
-  NewJob job = engine_.prepare(id, definition);
-  job.terms = std::move(wanted.terms);
-  VARVE_ASSIGN(const auto inserted, engine_.with_space([&] { return engine_.insert(job); }));
-  VARVE_ASSIGN(Json reply, job_reply(request, inserted.job));
-  return std::move(reply.set("existed", inserted.existed));
 }
 
 Result<Json> JobProtocol::status(Request& request) {

@@ -23,12 +23,13 @@ using StateCounts = std::array<std::uint64_t, k_job_states>;
 struct JobGroup {
   StateCounts counts{};
   std::uint64_t total = 0;
-  const Job* example = nullptr;  // the one that has waited longest, or failed last
+  std::uint64_t waiting_since = k_nil;  // only for a queue
+  const Job* last_failure = nullptr;    // only for a task
 };
 using JobGroups = std::unordered_map<std::uint32_t, JobGroup>;
 
-JobGroup& count_job(JobGroup& group, const Job& job) {
-  ++group.counts[static_cast<std::size_t>(job.state)];
+JobGroup& count_job(JobGroup& group, JobState state) {
+  ++group.counts[static_cast<std::size_t>(state)];
   ++group.total;
   return group;
 }
@@ -39,6 +40,10 @@ std::uint64_t last_run_ms(const Job& job) {
                                      : job.inserted_at;
 }
 
+Json waiting_since_json(const JobGroup& group) {
+  return group.waiting_since != k_nil ? Json(group.waiting_since) : Json();
+}
+
 Json state_counts_json(const StateCounts& counts) {
   Json out = Json::object();
   for (std::size_t i = 0; i < counts.size(); ++i) {
@@ -47,7 +52,7 @@ Json state_counts_json(const StateCounts& counts) {
   return out;
 }
 
-// `describe(json, name, example)` adds the members that are particular to the kind of group.
+// `describe(json, name, group)` adds the members that are particular to the kind of group.
 template <class Describe>
 Json largest_groups(const JobTable& table, const JobGroups& groups, Describe describe) {
   std::vector<std::pair<std::uint64_t, std::uint32_t>> order;
@@ -61,7 +66,7 @@ Json largest_groups(const JobTable& table, const JobGroups& groups, Describe des
     const JobGroup& group = groups.at(key);
     Json one = Json::object();
     one.set("name", table.text(key)).set("counts", state_counts_json(group.counts));
-    describe(one, std::string(table.text(key)), group.example);
+    describe(one, std::string(table.text(key)), group);
     out.push(std::move(one));
   }
   return out;
@@ -73,18 +78,18 @@ Json summarize_jobs(const JobTable& table, const ErrorLog& errors, const QueuePo
   JobGroups queues;
   JobGroups failures;
   model::Timeline timeline;
-  std::uint64_t waiting_since = k_nil;
+  JobGroup all;
   for (std::size_t i = 0; i < table.size(); ++i) {
     const Job& job = table.jobs()[i];
-    JobGroup& queue = count_job(queues[job.queue], job);
+    const JobState shown = table.shown_state(job);
+    JobGroup& queue = count_job(queues[job.queue], shown);
+    count_job(all, shown);
     // A task that gives up with very many attempts left fails, and is then cancelled.
     const bool gave_up = job.state == JobState::cancelled && job.diagnostic != 0;
     // Without an owner, a scheduled job stays so after it has become due.
     if (job.state == JobState::available || job.state == JobState::scheduled) {
-      if (queue.example == nullptr || job.eligible_at < queue.example->eligible_at) {
-        queue.example = &job;
-        waiting_since = std::min(waiting_since, job.eligible_at);
-      }
+      queue.waiting_since = std::min(queue.waiting_since, table.ready_at(job));
+      all.waiting_since = std::min(all.waiting_since, queue.waiting_since);
     } else if (job.state == JobState::completed) {
       timeline.add(last_run_ms(job) / 1000, 0, 1);
     } else if (job.state == JobState::retryable || job.state == JobState::discarded || gave_up) {
@@ -93,25 +98,26 @@ Json summarize_jobs(const JobTable& table, const ErrorLog& errors, const QueuePo
                    : gave_up                        ? 3
                                                     : 2,
                    1);
-      JobGroup& task = count_job(failures[job.worker], job);
-      if (task.example == nullptr || last_run_ms(job) >= last_run_ms(*task.example)) {
-        task.example = &job;
+      JobGroup& task = count_job(failures[job.worker], job.state);
+      if (task.last_failure == nullptr || last_run_ms(job) >= last_run_ms(*task.last_failure)) {
+        task.last_failure = &job;
       }
     }
   }
-  const auto describe_queue = [&](Json& out, const std::string& name, const Job* oldest) {
-    out.set("waiting_since", oldest != nullptr ? Json(oldest->eligible_at) : Json())
+  const auto describe_queue = [&](Json& out, const std::string& name, const JobGroup& queue) {
+    out.set("waiting_since", waiting_since_json(queue))
         .set("paused", policies.contains(name) && policies.at(name).paused);
   };
-  const auto describe_task = [&](Json& out, const std::string&, const Job* last) {
+  const auto describe_task = [&](Json& out, const std::string&, const JobGroup& task) {
+    const Job* const last = task.last_failure;
     out.set("id", base::to_hex(last->id))
         .set("at", last_run_ms(*last))
         .set("diagnostic", std::uint32_t{last->diagnostic})
         .set("message", errors.find(last->id, last->inserted_at).value_or(JobError()).message);
   };
   return Json::object()
-      .set("counts", state_counts_json(table.states()))
-      .set("waiting_since", waiting_since != k_nil ? Json(waiting_since) : Json())
+      .set("counts", state_counts_json(all.counts))
+      .set("waiting_since", waiting_since_json(all))
       .set("queues", largest_groups(table, queues, describe_queue))
       .set("failures", largest_groups(table, failures, describe_task))
       .set("cut", std::max(queues.size(), failures.size()) > k_max_summary_groups)
@@ -126,7 +132,7 @@ Result<Json> JobProtocol::counts(Request& request) {
         .set("worker_count", worker_count_)
         .set("unserved", count_unserved());
   }
-  return Json::object().set("counts", state_counts_json(engine_.jobs().states()));
+  return Json::object().set("counts", state_counts_json(engine_.shown_states()));
 }
 
 }  // namespace varve::tay

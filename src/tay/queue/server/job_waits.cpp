@@ -157,10 +157,10 @@ Json JobProtocol::count_unserved() const {
     const Key key(job.worker, job.queue);
     const auto wait = waits.find(key);
     if (wait != waits.end() && (!wait->second.only_long_lists || engine_.has_long_list(job)) &&
-        !is_on_hold(engine_.holds(), job) &&
+        !is_on_hold(engine_.holds(), job) && !engine_.waits_for_jobs(job) &&
         (groups.size() < k_max_named_tasks || groups.contains(key))) {
       Group& group = groups[key];
-      group = {group.jobs + 1, std::min(group.since, job.eligible_at),
+      group = {group.jobs + 1, std::min(group.since, table.ready_at(job)),
                wait->second.has_frozen_worker};
     }
   }

@@ -33,11 +33,13 @@ constexpr std::array k_job_usages = {
              "prints the jobs that match all filters, sorted by id. With --json it prints the "
              "lines of `varve state`, to which --long adds `last_error` and any `progress`."},
     JobUsage{"show", "ID",
-             "prints a job with its progress or result, its lock, its last error with the "
+             "prints a job with its progress or result, its lock, the jobs that it waits for, its "
+             "last error with the "
              "traceback, and its recent attempts."},
     JobUsage{"retry", "ID",
              "makes a retryable or discarded job available now; with filters instead of an ID, all "
-             "that match. A job whose function is still running after a timeout is refused."},
+             "that match. A job whose function is still running after a timeout is refused. The "
+             "jobs that only its failure had discarded are retried with it."},
     JobUsage{"cancel", "ID",
              "ends a job that has not ended; with filters instead of an ID, all that match. A "
              "running function continues, unless you pass --stop."},
@@ -162,6 +164,9 @@ Result<void> check_job_usage(const Session& session) {
   if (action == "add" && !session.has("worker")) {
     return job_usage_error("--worker is missing");
   }
+  if (session.has("always") && !session.has("after")) {
+    return job_usage_error("--always needs --after");
+  }
   return {};
 }
 
@@ -252,6 +257,8 @@ Result<model::JobChange> job_change(const Session& session) {
   if (arguments.has("lock")) {
     out.lock = arguments.value("lock");
   }
+  out.after = arguments.values("after");
+  out.always = arguments.has("always");
   if (arguments.has("expires")) {
     VARVE_TRY(read_expiry(session, out));
   }
@@ -414,6 +421,10 @@ const Registration k_job({
          {"lock", "KEY", "add: run only while no other job with this lock runs"},
          {"expires", "DURATION|TIME",
           "add: discard the job if it has not started this long after its due time, or by TIME"},
+         {"after", "ID",
+          "add: start only when this job has completed, and discard the new job if that fails", 0,
+          true},
+         {"always", "", "add: start when the jobs of --after have ended, even if they have failed"},
          {"stop", "", "cancel: also end the process of a running job, even of a cancelled one"},
          {"state", "STATE", "list, retry, cancel, release: only jobs in this state", 0, true,
           "scheduled available executing retryable completed discarded cancelled"},

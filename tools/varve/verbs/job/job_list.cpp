@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <ranges>
+#include <utility>
 
 #include "base/format.hpp"
 #include "base/reasons.hpp"
@@ -229,6 +230,22 @@ std::string dependency_text(const model::ListedJob& job) {
                                : job.availability_key;
 }
 
+void add_awaited_rows(const model::JobNotes& notes, terminal::Table& table) {
+  constexpr std::size_t k_max_shown_jobs = 10;  // --json has all
+  const char* name = "after";
+  for (const auto& [id, state] : notes.after | std::views::take(k_max_shown_jobs)) {
+    table.add(
+        {std::exchange(name, ""),
+         id + ", " + (state == "still_running" ? "ended, but its function still runs" : state)});
+  }
+  if (notes.after.size() > k_max_shown_jobs) {
+    table.add({"", base::format("and {} more", notes.after.size() - k_max_shown_jobs)});
+  }
+  if (notes.always) {
+    table.add({"always", "starts even if a job that it waits for has failed"});
+  }
+}
+
 std::string job_block(const model::ListedJob& job, std::size_t width) {
   terminal::Table table(2);
   table.add({"worker", terminal::printable(job.worker + " in the queue " + job.queue)});
@@ -247,6 +264,7 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
   if (!job.failure.notes.lock.empty()) {
     table.add({"lock", terminal::printable(lock_text(job))});
   }
+  add_awaited_rows(job.failure.notes, table);
   if (!job.availability_key.empty()) {
     table.add({"needs", terminal::printable(dependency_text(job))});
   }
@@ -351,6 +369,7 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
       request.predicate.terms.push_back({name, session.arguments().value(name)});
     }
   }
+  request.predicate.terms.push_back({"shown", ""});
   const bool is_long = session.has("long");
   const bool as_table =
       !shows && !session.json() && (is_long || session.width() == terminal::k_pipe_width);
@@ -378,6 +397,7 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
       std::string().swap(job.failure.notes.json);
     }
     if (as_table) {
+      decltype(job.failure.notes.after)().swap(job.failure.notes.after);
       row_bytes += sizeof job + job.args_json.size() + job.failure.message.size();
       rows.push_back(std::move(job));
       if (row_bytes > k_table_part_bytes) {  // later jobs may need all columns

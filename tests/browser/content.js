@@ -81,7 +81,8 @@ async function makeQueue() {
   } });
   await ask("schedule", { declaration_id: "nightly", task: "backup", args: {}, cron: "0 3 * * *" });
   await ask("enqueue", { task: "export", args: {}, options: { timeout: 3600 } });
-  await ask("enqueue", { task: "resize", args: {}, options: { queue: markup } });
+  const resize = await ask("enqueue", { task: "resize", args: {}, options: { queue: markup } });
+  await ask("enqueue", { task: "publish", args: {}, options: { after: [resize.job_id] } });
   place.run(["job", "add", "jobs", "--worker", "report", "--max-attempts", "1", "--args",
     `{"month":7,"${markup}":9007199254740993}`]);
   return ask;
@@ -250,6 +251,16 @@ async function useWorkers(page) {
   await page.locator(".facts .job-progress", { hasText: /^0.33$/ }).waitFor();
 }
 
+async function useDependent(page) {
+  await page.getByText("All jobs").click();
+  await page.click(".tile.scheduled");
+  await settled(page);
+  await page.getByRole("link", { name: "publish", exact: true }).click();
+  assert.match(await look(page, "dependent"), /Waits for.*[0-9a-f]{32}available/s);
+  await page.locator(".card", { hasText: "Waits for" }).getByRole("link").click();
+  await page.getByRole("heading", { name: "resize" }).waitFor();
+}
+
 async function useOutbox(page) {
   const listed = () => page.locator(".grid.log :is(a, code)").allTextContents();
   const opened = async (number) => {
@@ -301,6 +312,7 @@ async function main() {
   await page.selectOption("#store", "jobs");
   await useQueue(page);
   await useWorkers(page);
+  await useDependent(page);
   await page.selectOption("#store", "pantry");
   assert((await look(page, "document")).includes(`${markup}: 18446744073709551615`));
   await page.selectOption("#store", "outbox");

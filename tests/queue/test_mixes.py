@@ -8,7 +8,10 @@ import sys
 import unittest
 
 from application import NOTE, ROOT, Application
-from served import PATIENCE_S, VARVE, until
+from served import PATIENCE_S, VARVE, Peer, until
+
+# isort: split
+from varve.tasks import QueueError
 
 RELEASE = (ROOT / "tests/released/commit.txt").read_text().strip()
 RELEASED = os.environ.get("VARVE_RELEASED")
@@ -58,7 +61,7 @@ check.assertEqual([one.result(120) for one in second.enqueue_many([(1,), ([2],)]
 check.assertRaisesRegex(JobFailed, "declined", refuse.enqueue().result, 120)
 check.assertRaisesRegex(JobFailed, "timeout", hanging.result, 120)
 keyed = second.using(unique="k", delay=3600)
-check.assertEqual(keyed.enqueue(1).id, keyed.enqueue(2).id)
+check.assertEqual(keyed.enqueue(1).id, keyed.enqueue(1).id)
 while not running.info().progress:
     time.sleep(0.05)
 check.assertTrue(running.cancel())
@@ -140,6 +143,42 @@ class Mixes(Application):
                 for action in "verify", "compact":
                     subprocess.run([RELEASED, action, self.store], check=True,
                                    stdout=subprocess.DEVNULL)
+
+    def test_nothing_of_the_release_starts_a_dependent_early(self):
+        server = self.serve_with(VARVE)
+        first = self.shop.gated.enqueue("first")
+        second = self.shop.gated.using(after=first).enqueue("second")
+        self.stop(server)
+        for action in "compact", "verify":
+            subprocess.run([RELEASED, action, self.store], check=True, stdout=subprocess.DEVNULL)
+        server = self.serve_with(RELEASED)
+        self.assertRaisesRegex(QueueError, "from Varve 0.9",
+                               self.shop.gated.using(after=first).enqueue, "refused")
+        refused = subprocess.run([VARVE, "job", "add", self.store, "--worker", "shop.gated",
+                                  "--after", first.id], capture_output=True, text=True, check=False)
+        self.assertIn("unsupported options", refused.stderr)
+        self.worker(env=self.environment(True))
+        until(lambda: self.notes()["first"])
+        todays = self.worker()
+        until(lambda: self.log.read_text().count("running the jobs") == 2)
+        self.assertIn("after:shop.gated", until(lambda: Peer(self).ask("unclaimed")["tasks"]))
+        self.stop(todays)
+        server.kill()
+        server.wait()
+        self.serve_with(VARVE)
+        ticks = self.notes()["tick"]
+        until(lambda: self.notes()["tick"] > ticks + 2)
+        self.assertEqual((second.state(), self.notes()["second"]), ("scheduled", 0))
+        self.write("gate", "")
+        self.assertEqual(second.result(PATIENCE_S), "second")  # by the release's worker
+        self.assertEqual(len(self.shop.app.jobs(task="shop.gated")), 2)
+
+    def test_a_producer_of_the_release_keeps_its_rule_for_keys(self):
+        self.serve_with(VARVE)
+        waiting = self.shop.second.using(unique="k").enqueue(1)
+        program = "import shop; print(shop.second.using(unique='k').enqueue(2).id)"
+        self.assertEqual(subprocess.check_output([sys.executable, "-c", program], text=True,
+                                                 env=self.environment(True)).strip(), waiting.id)
 
     def test_a_released_worker_does_not_end_a_declared_schedule(self):
         self.serve_with(VARVE)

@@ -70,7 +70,7 @@ class StandIns(Outage):
         keyed = self.shop.echo.using(unique="k")
         with self.assertLogs("varve.tasks") as logged:
             handle = keyed.enqueue(1)
-            self.assertEqual((keyed.enqueue(2).id, handle.state()), (handle.id, "available"))
+            self.assertEqual((keyed.enqueue(1).id, handle.state()), (handle.id, "available"))
         (line,) = logged.output
         self.assertIn("a stand-in stores the jobs", line)
         self.assertRaisesRegex(QueueError, "backlog", self.shop.echo.enqueue, "x" * 60_000)

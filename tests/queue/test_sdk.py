@@ -119,6 +119,39 @@ class Sdk(Served):
         asyncio.run(asyncio.wait_for(scenario(), PATIENCE_S))
         self.await_log("ZeroDivisionError")
 
+    def test_a_worker_gets_a_dependent_only_in_its_turn(self):
+        """$VARVE_RELEASED names the program of the last release, which then serves in between."""
+        def add(name, *options):
+            return self.varve("job", "add", self.store, "--worker", "note", "--args",
+                              json.dumps({"name": name}), *options).strip()
+
+        async def work(until_name):
+            app = connect(self.socket, capacity=4)
+            app.task(lambda name: names.append(name), name="note")
+            async with app:
+                await outcome(await app.enqueue("note", {"name": "probe"}))
+                while until_name not in names:
+                    await asyncio.sleep(0.01)
+
+        names = []
+        self.varve("job", "pause", self.store, "slow")
+        add("second", "--after", add("first", "--queue", "slow"))
+        asyncio.run(asyncio.wait_for(work("probe"), PATIENCE_S))
+        if released := os.environ.get("VARVE_RELEASED"):
+            self.server.terminate()
+            self.server.wait(PATIENCE_S)
+            older = self.start(released, "job", "serve", self.store, "--socket", self.socket,
+                               stdout=subprocess.PIPE)
+            older.stdout.readline()
+            asyncio.run(asyncio.wait_for(work("probe"), PATIENCE_S))
+            older.terminate()
+            older.wait(PATIENCE_S)
+            self.serve()
+        self.assertEqual(set(names), {"probe"})
+        self.varve("job", "resume", self.store, "slow")
+        asyncio.run(asyncio.wait_for(work("second"), PATIENCE_S))
+        self.assertEqual([name for name in names if name != "probe"], ["first", "second"])
+
     def test_the_example_of_the_manual(self):
         program = pages.block("docs/reference/engines.md", "Use Tay's SDK", "python")
         output = subprocess.check_output([sys.executable, "-c", program], cwd=self.directory,

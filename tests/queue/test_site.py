@@ -48,12 +48,13 @@ async def count():
     return await ContentType.objects.filter(app_label="row").acount()
 """
 IMPORTS = f"""
-import asyncio, contextlib, itertools, logging, sys, time, unittest
+import asyncio, contextlib, datetime, itertools, logging, sys, time, unittest
 from unittest import mock
 from asgiref.sync import async_to_sync, sync_to_async
 from django.contrib.contenttypes.models import ContentType
 from django.db import connection, transaction
 from django.db.transaction import atomic
+from django.utils import timezone
 from {FRAMEWORK} import default_task_backend, exceptions, signals
 from shop.tasks import count, report, send
 from varve.tasks import QueueError
@@ -292,6 +293,31 @@ with check.assertRaises(SystemExit), atomic():
         self.configure('["async_jobs"] = 2')
         self.assertIn("6 passed", self.script("-m", "pytest", "--ds=settings", "shop/tests.py"))
         self.assertFalse(os.path.exists(self.store))
+
+    def test_jobs_wait_for_jobs_and_merge_at_the_commit(self):
+        self.serve("--create")
+        worker = self.python("-m", "django", "varve_worker", "--settings=settings")
+        self.shell("""
+from varve.tasks.django import using
+app.job(send.enqueue("the worker is ready").id).result(120)
+later = using(send, unique="k").using(run_after=timezone.now() + datetime.timedelta(hours=1))
+waiting = later.enqueue("same")
+with atomic():
+    with rolled_back():
+        dropped = send.enqueue("dropped")
+    check.assertRaises(QueueError, using(send, after=dropped).enqueue, "never")
+    merged, first = later.enqueue("same"), send.enqueue("first")
+    stopped = using(send, after=(one for one in [merged, first])).enqueue("stopped")
+    last = using(send, after=stopped, always=True).enqueue("last")
+check.assertEqual(merged.id, waiting.id)
+check.assertEqual(send.get_result(last.id).status, "READY")
+app.job(waiting.id).cancel()
+check.assertEqual(app.job(last.id).result(120), "sent to last")
+stopped.refresh()
+check.assertEqual((stopped.status, stopped.args, stopped.worker_ids), ("FAILED", ["stopped"], []))
+check.assertIn(waiting.id, stopped.errors[0].traceback)
+""")
+        self.stop(worker)
 
     def test_without_isolation_a_test_reaches_the_queue(self):
         self.serve("--create")

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Jobs that wait for the commit of a SQLAlchemy session. See `web`."""
 import asyncio
+import contextlib
 import datetime
 import itertools
 import os
@@ -286,11 +287,52 @@ def order():
         self.assertRaisesRegex(ValueError, "99,000", self.send.enqueue, [*most, 0])
         self.assertRaisesRegex(ValueError, "255", self.send.using(queue="").enqueue, 1)
         self.assertRaises(TypeError, self.send.enqueue, object())
-        self.assertRaises(ValueError, self.send.using, unique="key")
         self.assertRaises(TypeError, self.shop.send.using(on_commit=True).enqueue, 1)
         handle = self.send.enqueue(most)
         self.session.commit()
         self.assertEqual(handle.state(), "available")
+
+    def test_a_predecessor_is_stored_or_waits_for_the_same_commit(self):
+        self.serve("--create")
+        stored = self.shop.send.enqueue("stored")
+        savepoint = self.session.begin_nested()
+        dropped = self.send.enqueue("dropped")
+        savepoint.rollback()
+        with orm.Session(self.engine) as other:
+            elsewhere = self.shop.send.using(on_commit=other).enqueue("elsewhere")
+            for unknown in dropped, elsewhere, "1" * 32:
+                self.assertRaises(QueueError, self.send.using(after=unknown).enqueue, "never")
+        first = self.send.enqueue("first")
+        self.assertRaisesRegex(QueueError, "same transaction",
+                               self.shop.send.using(after=first).enqueue, "too early")
+        with self.session.begin_nested():
+            second = self.send.using(after=[stored, first]).enqueue("second")
+        self.session.commit()
+        self.assertEqual(second.info().after, {stored.id: "available", first.id: "available"})
+        self.assertEqual(self.stored(), {"stored", "first", "second"})
+
+    def test_a_job_with_a_key_merges_at_the_commit(self):
+        self.serve("--create")
+        for queue in contextlib.nullcontext(), self.shop.app.testing():
+            with queue:
+                waiting = self.shop.send.using(unique="k").enqueue("same")
+                merged = self.send.using(unique="k").enqueue("same")
+                added = self.send.using(unique="k").enqueue("other")
+                self.assertRaisesRegex(QueueError, "only when it is stored", getattr, merged, "id")
+                last = self.send.using(after=[merged, added]).enqueue("last")
+                self.session.commit()
+                self.assertEqual((merged.id, set(last.info().after)),
+                                 (waiting.id, {waiting.id, added.id}))
+
+    def test_the_logged_commands_keep_a_key_and_the_predecessors(self):
+        self.serve("--create")
+        first = self.send.using(unique="k").enqueue("first")
+        second = self.send.using(after=first, always=True).enqueue("second")
+        for command in self.commit_and_exit_without_a_server():
+            self.varve(*command)
+        self.assertEqual(list(second.info().after),
+                         [self.shop.send.using(unique="k").enqueue("first").id])
+        self.assertTrue(self.listed("show", second.id)[0]["always"])
 
     def test_a_job_that_cannot_be_stored_is_logged_with_its_command(self):
         self.serve("--create")

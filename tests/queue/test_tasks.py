@@ -143,7 +143,7 @@ class Tasks(Application):
             self.assertIn("Traceback", failed.traceback)
         keyed = shop.echo.using(unique="k", delay=3600)
         first = keyed.enqueue(1)
-        self.assertEqual((keyed.enqueue(2).id, first.state()), (first.id, "scheduled"))
+        self.assertEqual((keyed.enqueue(1).id, first.state()), (first.id, "scheduled"))
         self.assertNotEqual(keyed.using(unique="other").enqueue(1).id, first.id)
         self.assertTrue(first.cancel())
         self.assertNotEqual(keyed.enqueue(1).id, first.id)
@@ -247,7 +247,7 @@ class Tasks(Application):
         self.varve("compact", self.store)
         self.assertEqual(self.job("show", handle.id), shown)
         self.worker()
-        self.assertEqual(task.enqueue("y").id, handle.id)
+        self.assertEqual(task.enqueue("x").id, handle.id)
         job = handle._ask("status", full=True)["job"]
         self.assertGreaterEqual(job["eligible_at"] - job["attempted_at"], 3 * 86_400_000)
         self.assertRaises(TimeoutError, handle.result, 0)

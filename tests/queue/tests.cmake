@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 foreach(name absences calls discards habits leases lifespan locks machines outages remote
-             restarts schedules stand_in_server stops waits)
+             restarts schedules stand_in_server stops waits workflows)
   varve_python_cases(queue.${name} queue/test_${name}.py ONE_ENTRY)
 endforeach()
 foreach(name access loop operate replace show tasks workers)

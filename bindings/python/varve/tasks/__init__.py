@@ -18,7 +18,8 @@ from ._job import CurrentJob, GiveUp, RetryLater, current_job
 from ._progress import Progress, report_progress
 from ._task import Task
 
-lazy from ._testing import MemoryJob, MemoryQueue
+lazy from ._memory_job import MemoryJob
+lazy from ._testing import MemoryQueue
 
 __all__ = ["App", "Attempt", "CurrentJob", "GiveUp", "JobFailed", "JobHandle", "JobInfo",
            "MemoryJob", "MemoryQueue", "Progress", "QueueError", "RetryLater", "Task",

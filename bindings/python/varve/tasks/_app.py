@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Protocol, TypeVar, overload
 
 from ._address import Address
+from ._after import DEPENDENT_PREFIX
 from ._backlog import Backlog
 from ._client import Exchange
 from ._commit import DeferredJob
@@ -169,6 +170,9 @@ class App:
                 None if backoff is None else milliseconds("backoff", backoff),
                 None if max_backoff is None else milliseconds("max_backoff", max_backoff),
                 limit_ms, schedule)
+            if task.name.startswith(DEPENDENT_PREFIX):
+                raise ValueError(f"the name of a task must not begin with {DEPENDENT_PREFIX!r}, "
+                                 "which marks a job that waits for others")
             task._options.update(expiry)
             if lock is not None:
                 task._lock = LockPattern(lock, task.name, task._signature)

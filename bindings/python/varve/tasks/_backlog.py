@@ -15,6 +15,7 @@ import threading
 import time
 from collections.abc import Iterable, Iterator, Sequence
 
+from ._after import accepted_job
 from ._client import JOBS_PER_WRITE, OUTCOMES, Exchange, QueueError, frame
 from ._commit import DeferredJob
 from ._job import job_deadline
@@ -32,11 +33,13 @@ def _batches(jobs: Iterable[DeferredJob]) -> Iterator[list[DeferredJob]]:
     batch: list[DeferredJob] = []
     size = 0
     for job in jobs:
-        if batch and (len(batch) == JOBS_PER_WRITE or size + len(job.frame) > _MAX_BATCH_BYTES):
+        # A job needs the ids of its predecessors, and only a reply has that of one with a key.
+        if batch and (len(batch) == JOBS_PER_WRITE or size + len(job.frame()) > _MAX_BATCH_BYTES
+                      or any(one.has_key for one in job.awaited())):
             yield batch
             batch, size = [], 0
         batch.append(job)
-        size += len(job.frame)
+        size += len(job.frame())
     if batch:
         yield batch
 
@@ -60,6 +63,13 @@ class Backlog:
         if not self.is_of_test and job_deadline.get() <= time.monotonic():
             self._exchange([_ANY_QUESTION])
 
+    def ask(self, request: bytes) -> None:
+        """Raises QueueError if the server refuses the request."""
+        accepted_job(*self._exchange([request]))
+
+    def kept(self) -> Sequence[DeferredJob]:
+        return self._jobs
+
     def find(self, job_id: str) -> DeferredJob | None:
         return next((job for job in self._jobs if job.id == job_id and not job.is_settled), None)
 
@@ -68,15 +78,15 @@ class Backlog:
         batch: list[DeferredJob] = []
         try:
             for batch in _batches(jobs):
-                replies = self._exchange([job.frame for job in batch])
+                replies = self._exchange([job.frame() for job in batch])
                 for job, reply in zip(batch, replies, strict=True):
                     if reply["type"] != "error":
-                        job.is_settled = True
+                        job.note_stored(reply["job_id"])
                         accepted.append((job, reply))
                         continue
                     job.problem, job.was_refused = reply["error"]["message"], True
                     job.may_be_stored = False  # or its id would have been found
-                    if reply["error"].get("kind") in _FINAL_KINDS:
+                    if reply["error"].get("kind") in _FINAL_KINDS and not job.awaited():
                         job.log_loss()
         except BaseException as error:
             is_interruption = not isinstance(error, Exception)
@@ -97,13 +107,15 @@ class Backlog:
                 job.announce(reply)
 
     def _send_kept(self) -> None:
-        """A job that is too large for the free space keeps only those of its lock waiting."""
-        jobs, blocked = [], set()
+        """A job that is too large for the free space keeps only those of its lock or key waiting,
+        and the server refuses its dependents."""
+        jobs: list[DeferredJob] = []
+        blocked: set[object] = set()
         for job in self._jobs:
-            if not job.is_settled and job.lock not in blocked:
+            if not job.is_settled and blocked.isdisjoint(job.lines):
                 jobs.append(job)
-                if job.was_refused and job.lock:
-                    blocked.add(job.lock)
+                if job.was_refused:
+                    blocked |= job.lines
         self._send(jobs)
 
     def _keep_trying(self) -> None:

@@ -8,12 +8,13 @@ import json
 import shlex
 import time
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
-from ._client import unframe
+from ._client import frame, unframe
 from ._values import REFERENCE_ADVICE, Message
 
+lazy import hashlib
 lazy from ._backlog import Backlog
 lazy from ._log import log
 
@@ -21,6 +22,7 @@ lazy from ._log import log
 _MAX_ARGUMENT_NODES = 99_066  # 99,100, less those of the record around the arguments
 _MAX_NAME_BYTES = 255
 _MAX_WORD_BYTES = 100_000  # Linux passes a program no word of more than 128 KiB
+_KEY_DIGITS = 20  # at the start of an id
 _IN_ERROR = 3  # libpq's PQTRANS_INERROR
 
 # By id, for as long as a transaction or a Backlog has them.
@@ -44,6 +46,12 @@ def _time_word(ms: int) -> str:
     return at.isoformat(timespec="milliseconds") + "Z"
 
 
+def _keyed_id(task: str, key: str, random_id: str) -> str:
+    """As keyed_job_id in src/tay/queue/engine/key_table.hpp. A test compares the two."""
+    digest = hashlib.sha256(f"unique:{task}\0{key}".encode()).hexdigest()
+    return f"6b{digest[2:_KEY_DIGITS]}{random_id[_KEY_DIGITS:]}"
+
+
 def is_aborted(driver: Any) -> bool:
     """Whether the transaction of a connection of psycopg has met an error. PostgreSQL then turns
     its commit into a rollback, and psycopg does not report that."""
@@ -65,28 +73,61 @@ class DeferredJob:
     refuse the job itself."""
 
     def __init__(self, path: str, backlog: Backlog, request: bytes) -> None:
-        self._path, self.backlog, self.frame = path, backlog, request
+        self._path, self.backlog, self._frame = path, backlog, request
         self._request = unframe(request)
-        self.id: str = self._request["options"]["id"]
-        self.lock: str | None = self._request["options"].get("lock")
+        task, key, options = (self._request[name] for name in ("task", "unique", "options"))
+        self.has_key = key is not None  # then the id changes if the job merges with another
+        self.id: str = _keyed_id(task, key, options["id"]) if self.has_key else options["id"]
+        # The jobs that share one of these must be stored in their order.
+        self.lines = {options.get("lock"), (task, key) if self.has_key else None} - {None}
+        self.after: list[str] = options.get("after", [])
+        self._earlier: dict[str, DeferredJob] = {}  # among those, the ones that were not stored
         self.announce: Callable[[Message], None] = lambda _: None  # gets the reply that stored it
+        self.is_stored = False
         self.is_settled = False  # it is stored, or logged as lost
         self.is_kept = self.was_refused = False  # by its Backlog, and by the server
         self.may_be_stored = False  # some attempt has got no reply
         self.problem = "earlier jobs are still waiting"
-        task = self._request["task"]
         check_value_count(task, self._request["args"])
-        for name in task, self._request["options"]["queue"]:
+        for name in task, options["queue"]:
             if (not isinstance(name, str) or not 0 < len(name.encode()) <= _MAX_NAME_BYTES
                     or "\0" in name):
                 raise ValueError(f"the name of a task or queue has 1 to 255 bytes, unlike {name!r}")
         _deferred[self.id] = self
 
+    def check_predecessors(self, of_transaction: Iterable[DeferredJob]) -> None:
+        """Raises QueueError unless each is stored, or will be before this job."""
+        if not self.after:
+            return
+        unstored = {job.id: job for job in (*self.backlog.kept(), *of_transaction)
+                    if job.backlog is self.backlog and not job.is_settled}
+        self._earlier = {one: unstored[one] for one in self.after if one in unstored}
+        self.backlog.ask(frame("check_job", pending=list(self._earlier), **{
+            name: self._request[name] for name in ("task", "args", "options")}))
+
+    def awaited(self) -> list[DeferredJob]:
+        """Its predecessors that have yet to be stored."""
+        return [job for job in self._earlier.values() if not job.is_settled]
+
+    def _predecessor_ids(self) -> list[str]:
+        return [self._earlier[one].id if one in self._earlier else one for one in self.after]
+
+    def frame(self) -> bytes:
+        if all(one == job.id for one, job in self._earlier.items()):
+            return self._frame
+        members = {name: value for name, value in self._request.items() if name != "type"}
+        members["options"] = {**members["options"], "after": self._predecessor_ids()}
+        return frame("enqueue", **members)
+
+    def note_stored(self, job_id: str) -> None:
+        self.id, self.is_stored, self.is_settled = job_id, True, True
+        self._earlier.clear()  # or the last job of a chain would keep all others in memory
+
     def described(self) -> Message:
         """The members of the server's description that are known already."""
         options = self._request["options"]
         return {"id": self.id, "task": self._request["task"], "queue": options["queue"],
-                "args": unframe(self.frame)["args"], "scheduled_at": options.get("run_at"),
+                "args": unframe(self._frame)["args"], "scheduled_at": options.get("run_at"),
                 "inserted_at": None}
 
     def _command(self) -> str:
@@ -103,6 +144,9 @@ class DeferredJob:
             words += ["--at", _time_word(options["run_at"])]
         if "lock" in options:
             words += [f"--lock={options['lock']}"]
+        words += [f"--after={one}" for one in self._predecessor_ids()]
+        if self.after and options.get("always"):
+            words += ["--always"]
         if (after := options.get("expires_ms")) is not None:
             # A job that is due now has been waiting since now, however late the command is run.
             expiry = f"{after}ms" if "--at" in words else _time_word(

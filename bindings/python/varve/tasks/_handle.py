@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ._client import Exchange, QueueError, accepted, frame
-from ._commit import explain_absence
+from ._commit import DeferredJob, explain_absence
 from ._info import ENDED, JobInfo, job_info
 from ._producer import in_thread
 from ._values import Duration, Message, milliseconds
@@ -45,6 +45,9 @@ class JobHandle[R]:
 
     def __repr__(self) -> str:
         return f"<JobHandle {self.id}>"
+
+    def _predecessor_id(self) -> str:
+        return self.id
 
     def _ask(self, kind: str, **fields: object) -> Message:
         try:
@@ -121,6 +124,30 @@ class JobHandle[R]:
 
     def retry(self) -> bool:
         """Makes a discarded job available again, with all its attempts and without its expiry, or
-        ends the wait of a retryable one. Returns False if the job is in any other state. Raises a
-        QueueError with the reason `still_running` while its function continues after a timeout."""
+        ends the wait of a retryable one. The jobs that only its failure had discarded are retried
+        with it. Returns False if the job is in any other state, or if a predecessor would discard
+        it again. Raises a QueueError with the reason `still_running` while its function continues
+        after a timeout."""
         return self._change("retry") is not None
+
+
+class DeferredKeyHandle(JobHandle[Any]):
+    """Of a job with a unique key that waits for a commit, at which it may merge with another."""
+
+    def __init__(self, exchange: Exchange, job: DeferredJob,
+                 decode: Callable[[str, Any], Any]) -> None:
+        self._exchange, self._job, self._decode = exchange, job, decode
+
+    def __repr__(self) -> str:
+        return super().__repr__() if self._job.is_stored else "<JobHandle, not stored yet>"
+
+    def _predecessor_id(self) -> str:
+        return self._job.id
+
+    @property
+    def id(self) -> str:  # type: ignore[override]
+        if not self._job.is_stored:
+            raise QueueError("a job with a unique key gets its id only when it is stored, after "
+                             "its transaction's commit, since it may merge with another",
+                             "unknown_job")
+        return self._job.id

@@ -34,7 +34,11 @@ class JobInfo:
     current run, and up to ten earlier ones if any has failed or was cancelled, the oldest first.
     `lock_holder` is the id of the job that holds this job's `lock` now. `runs` is how often the
     function has been started. `attempt` is the format's count, which includes the attempts that a
-    job has forfeited by giving up or expiring, and omits postponed and interrupted runs."""
+    job has forfeited by giving up or expiring, and omits postponed and interrupted runs.
+
+    `after` has the id and state of each predecessor that has not completed, unless this job has
+    completed or is cancelled. It also has the job of its `unique` key that this job waits for. A
+    job that has ended while its function continues is `still_running`, and a lost one `missing`."""
 
     id: str
     task: str
@@ -56,6 +60,7 @@ class JobInfo:
     lock_holder: str | None = None
     expires_at: int | None = None
     runs: int = 0
+    after: dict[str, str] = dataclasses.field(default_factory=dict)
 
 
 def real_attempt(job: Message) -> int:
@@ -72,7 +77,8 @@ def job_info(job: Message) -> JobInfo:
         progress and Progress(progress["done"], progress["total"], progress["message"]),
         tuple(Attempt(one["attempt"], one["worker"], one["started_at"], one["ended_at"],
                       one["error"], one["traceback"]) for one in job.get("attempts", ())),
-        job.get("lock"), job.get("lock_holder"), job.get("expires_at"), job["runs"])
+        job.get("lock"), job.get("lock_holder"), job.get("expires_at"), job["runs"],
+        {one: state for state, ids in job.get("after", {}).items() for one in ids})
 
 
 def _names(what: str, given: str | Iterable[str] | None) -> list[str] | None:

@@ -183,6 +183,15 @@ class WaitingJobs:
             transaction = transaction.parent
         return False
 
+    def waiting(self) -> list[DeferredJob]:
+        """In the present transaction."""
+        jobs: list[DeferredJob] = []
+        transaction = _innermost(self._session())
+        while transaction is not None:
+            jobs += self._jobs.get(transaction, ())
+            transaction = transaction.parent
+        return jobs
+
     def add(self, jobs: Sequence[DeferredJob]) -> None:
         """Begins a transaction if the session has none, as `Session.add` does."""
         session: Any = self._session()

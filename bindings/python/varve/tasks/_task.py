@@ -10,9 +10,11 @@ import sys
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from typing import Any, Generic, ParamSpec, TypeVar, overload
 
+from ._after import After, accepted_job, predecessor_ids
 from ._arguments import Parameters
-from ._client import JOBS_PER_WRITE, QueueError, accepted, frame
-from ._handle import JobHandle
+from ._client import JOBS_PER_WRITE, QueueError, frame
+from ._commit import DeferredJob
+from ._handle import DeferredKeyHandle, JobHandle
 from ._producer import in_thread
 from ._terms import LockPattern, checked_lock, expiry_options, timeout_ms
 from ._values import Duration, Message, check_arguments, milliseconds, signature_of
@@ -68,10 +70,17 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
               unique: str | None = None, queue: str | None = None,
               on_commit: object = None, lock: str | None = None,
               expires: Duration | datetime.datetime | None = None,
-              timeout: Duration | None = None) -> Task[P, R_co]:
-        """A copy whose jobs start after `delay` or from `at`, or in another `queue`. While a job of
-        this task with the key `unique` has not ended, `enqueue` returns that job instead. With a
+              timeout: Duration | None = None, after: After | None = None,
+              always: bool | None = None) -> Task[P, R_co]:
+        """A copy whose jobs start after `delay` or from `at`, or in another `queue`. With a
         SQLAlchemy session as `on_commit`, the jobs are stored when that session commits.
+
+        `after` is a handle, an id, or up to 10,000 of them. The job starts when all those jobs have
+        completed, and is discarded if one has failed. With `always`, it starts in either case.
+
+        The task's jobs with the same `unique` key run one at a time, in order. `enqueue` returns
+        the newest of them instead of adding one, if that waits for a run with the same arguments.
+        For a task with `at_most_once`, it returns any job of the key that has not ended.
 
         Jobs with the same `lock` run one at a time, whatever their tasks. A job is discarded if it
         has not started when it `expires`, which is a time, or a duration from its due time.
@@ -102,9 +111,15 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
             if "sqlalchemy" not in sys.modules:
                 raise TypeError(f"on_commit must be a session of SQLAlchemy, not {on_commit!r}")
             other._session = on_commit
-        if other._unique is not None and other._session is not None:
-            raise ValueError("give either unique or on_commit, because only the queue knows the id "
-                             "of a unique job")
+        if after is not None:
+            other._options["after"] = predecessor_ids(after)
+        if always is not None:
+            if not isinstance(always, bool):
+                raise TypeError(f"always must be True or False, not {always!r}")
+            other._options["always"] = always
+        if other._unique is not None and "after" in other._options:
+            raise ValueError("give either unique or after; a job that waits can enqueue the one "
+                             "with the key")
         return other
 
     @overload
@@ -121,7 +136,7 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
         if self._session is not None:
             return self._defer([request])[0]
         (reply,) = self._app._exchange([request])
-        return self._app.job(accepted(reply)["job_id"])
+        return self._app.job(accepted_job(reply)["job_id"])
 
     @overload
     async def aenqueue(self: Task[P, Coroutine[Any, Any, T]], /, *args: P.args,
@@ -136,10 +151,9 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
             return await in_thread(lambda: self.enqueue(*args, **kwargs))
         # The session belongs to the caller's thread.
         job = self._app._deferred(self._request(args, kwargs))
-        if not (waiting := WaitingJobs.of(self._session)).has_some_for(job.backlog):
-            await in_thread(job.backlog.require_server)
-        waiting.add([job])
-        return self._app.job(job.id)
+        if (check := self._check_before_commit([job])) is not None:
+            await in_thread(check)
+        return self._await_commit([job])[0]
 
     @overload
     def enqueue_many(self: Task[P, Coroutine[Any, Any, T]],
@@ -169,7 +183,7 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
                 ids.update((position, reply["job_id"])
                            for position, reply in enumerate(replies, first) if "job_id" in reply)
                 for reply in replies:
-                    accepted(reply)
+                    accepted_job(reply)
         except QueueError as error:
             error.enqueued = ids
             error.args = (f"{error}; {len(ids)} of {len(requests)} jobs are stored (.enqueued)",)
@@ -178,11 +192,31 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
 
     def _defer(self, requests: Sequence[bytes]) -> list[JobHandle[Any]]:
         jobs = [self._app._deferred(request) for request in requests]
+        if (check := self._check_before_commit(jobs)) is not None:
+            check()
+        return self._await_commit(jobs)
+
+    def _check_before_commit(self, jobs: Sequence[DeferredJob]) -> Callable[[], None] | None:
+        """What has to be asked of the server while the caller can still roll back."""
         waiting = WaitingJobs.of(self._session)
-        if jobs and not waiting.has_some_for(jobs[0].backlog):
-            jobs[0].backlog.require_server()
-        waiting.add(jobs)
-        return [self._app.job(job.id) for job in jobs]
+        if not jobs:
+            return None
+        is_first = not waiting.has_some_for(jobs[0].backlog)
+        earlier = waiting.waiting() if jobs[0].after else []
+
+        def check() -> None:
+            if is_first:
+                jobs[0].backlog.require_server()
+            for job in jobs:
+                job.check_predecessors(earlier)
+
+        return check if is_first or jobs[0].after else None
+
+    def _await_commit(self, jobs: Sequence[DeferredJob]) -> list[JobHandle[Any]]:
+        WaitingJobs.of(self._session).add(jobs)
+        app = self._app
+        return [DeferredKeyHandle(app._lasting_exchange(), job, app._decode_result) if job.has_key
+                else app.job(job.id) for job in jobs]
 
     def _request(self, args: Sequence[Any], kwargs: Mapping[str, Any], **members: object) -> bytes:
         """A job stores its arguments by name, as `varve job add` and Tay's SDK do."""
@@ -191,8 +225,15 @@ class Task(Generic[P, R_co]):  # noqa: UP046 (a type parameter would be inferred
             named = self._types.encode_arguments(named)
         check_arguments(self.name, named)
         # With its own id, a request whose reply was lost can be repeated.
-        return frame("enqueue", task=self.name, args=named, unique=self._unique,
-                     options={**self._options_for(args, kwargs), "id": os.urandom(16).hex()},
+        options = {**self._options_for(args, kwargs), "id": os.urandom(16).hex()}
+        if options.get("always") and "after" not in options:
+            raise ValueError("always applies only together with after")
+        if not options.get("after"):  # such a job is also one for a server of 0.9
+            options.pop("after", None)
+            options.pop("always", None)
+        if self._unique is not None:
+            members["merges"] = not self._at_most_once
+        return frame("enqueue", task=self.name, args=named, unique=self._unique, options=options,
                      **members)
 
     def _options_for(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message:

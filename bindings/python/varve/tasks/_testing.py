@@ -5,7 +5,6 @@ import collections
 import concurrent.futures
 import contextlib
 import contextvars
-import dataclasses
 import functools
 import itertools
 import json
@@ -22,6 +21,7 @@ from ._contexts import aenter_lifespans, enter_lifespans
 from ._info import ENDED
 from ._job import CurrentJob, current_job
 from ._log import log
+from ._memory_job import Details, MemoryJob, now_ms
 from ._progress import Reporter
 from ._run import LoopRunner, Outcome, Runner, arun, call_discard_hooks, run
 from ._task import Task
@@ -31,6 +31,7 @@ lazy from ._app import App
 
 _CALL_SECONDS = 10
 _KEPT_ATTEMPTS = 10
+_MAX_DEPENDENT_RETRIES = 1000
 # For all tests, because the connections that a module keeps outlive each of them.
 _loop = SharedLoop()
 # For the jobs whose callers block that one; each level of nesting needs another.
@@ -48,48 +49,11 @@ def running_loop() -> asyncio.AbstractEventLoop | None:
         return None
 
 
-def _now_ms() -> int:
-    return time.time_ns() // 1_000_000
-
-
 async def _run_on_loop(task: Task[Any, Any], job: CurrentJob, arguments: Message,
                        reporter: Reporter) -> Outcome:
     runner = LoopRunner(asyncio.get_running_loop().create_future(),
                         time.monotonic() + task._timeout_ms / 1000)
     return await arun(task, job, arguments, runner, reporter)
-
-
-@dataclasses.dataclass
-class MemoryJob:
-    """A job of a MemoryQueue. Times are milliseconds since 1970."""
-
-    id: str
-    task: str
-    args: dict[str, Any]
-    queue: str
-    unique: str | None
-    inserted_at: int
-    scheduled_at: int | None
-    state: str
-    attempt: int = 0
-    result: Any = None
-    error: str = ""
-    traceback: str = ""
-
-
-@dataclasses.dataclass
-class _Details:
-    """What the server knows of a job, besides the fields of a MemoryJob."""
-
-    max_attempts: int
-    runs: int = 0
-    attempted_at: int | None = None
-    ended_at: int | None = None
-    lock: str | None = None
-    expires_at: int | None = None
-    timeout_ms: int | None = None  # if it replaces the task's
-    attempts: list[Message] = dataclasses.field(default_factory=list)
-    reporter: Reporter = dataclasses.field(default_factory=Reporter)  # of the latest run
 
 
 def _is_selected(job: MemoryJob, request: Message) -> bool:
@@ -111,9 +75,10 @@ class MemoryQueue:
         self._starting = threading.Lock()
         self._test_loop: asyncio.AbstractEventLoop | None = None  # within `async with`
         self._calls: dict[str, Sequence[Call]] = {}  # that each job's last run has left running
-        self._details: dict[str, _Details] = {}
+        self._details: dict[str, Details] = {}
         self._deferred: list[MemoryJob] = []  # eager ones, which an async job has enqueued
         self._locked_out: dict[str, list[MemoryJob]] = {}  # by lock: to run after its holder
+        self._passed_over: dict[str, MemoryJob] = {}  # by id: to run after the jobs they wait for
         self._blocked: list[asyncio.AbstractEventLoop | None] = []  # by the callers of running jobs
 
     def run(self) -> None:
@@ -154,7 +119,7 @@ class MemoryQueue:
         complete, details = self._completer(), self._details[job.id]
         if details.timeout_ms is not None:
             task = task._with_timeout(details.timeout_ms)
-        details.attempted_at, details.reporter = _now_ms(), Reporter()
+        details.attempted_at, details.reporter = now_ms(), Reporter()
         self._blocked.append(caller := running_loop())
         try:
             if task._is_async and task._app._async_jobs:
@@ -175,13 +140,54 @@ class MemoryQueue:
         return False
 
     def _run(self, job: MemoryJob) -> None:
-        self._run_attempts(job)
-        while self._deferred and not self._defers() and not any(
-                map(self._is_jobs_loop, self._blocked)):
-            self._run_attempts(self._deferred.pop(0))
-        if lock := self._details[job.id].lock:
-            while self._locked_out.get(lock) and self._holder(lock) is None:
-                self._run_attempts(self._locked_out[lock].pop(0))
+        """Afterwards it runs the jobs that were to run earlier, but had to wait."""
+        pending = collections.deque([job])
+        while pending:
+            self._run_attempts(job := pending.popleft())
+            details = self._details[job.id]
+            if self._deferred and not self._defers() and not any(
+                    map(self._is_jobs_loop, self._blocked)):
+                pending += self._deferred
+                self._deferred.clear()
+            if details.lock and self._holder(details.lock) is None:
+                pending += self._locked_out.pop(details.lock, ())
+            if job.state in ENDED:
+                pending += self._take_unblocked()
+
+    def _take_unblocked(self) -> list[MemoryJob]:
+        free = [job for job in list(self._passed_over.values()) if not self._waits_for_jobs(job)]
+        return [job for job in free if self._passed_over.pop(job.id, None)]
+
+    def _run_if_eager(self, job: MemoryJob) -> None:
+        if self._eager and self._defers():
+            self._deferred.append(job)
+        elif self._eager:
+            self._run(job)
+
+    def _run_awaited(self, job: MemoryJob) -> None:
+        """First it runs the jobs that this one waits for, directly or not."""
+        needed, pending = {job.id}, [job]
+        while pending:
+            one = pending.pop()
+            for other in (*self._details[one.id].after, *self._key_blockers(one)):
+                if other.job.state not in ENDED and other.job.id not in needed:
+                    needed.add(other.job.id)
+                    pending.append(other.job)
+        for one in [one for one in self.jobs if one.id in needed]:
+            self._run(one)
+
+    def _jobs_of_key(self, task: str, key: str | None) -> list[Details]:
+        return [self._details[job.id] for job in self.jobs
+                if (job.task, job.unique) == (task, key)] if key is not None else []
+
+    def _key_blockers(self, job: MemoryJob) -> list[Details]:
+        jobs = self._jobs_of_key(job.task, job.unique)
+        older = itertools.takewhile(lambda one: one.job is not job, jobs)
+        return [*(one for one in jobs if one.is_running and one.job is not job),
+                *(one for one in older if one.job.state not in ENDED)]
+
+    def _waits_for_jobs(self, job: MemoryJob) -> bool:
+        return self._details[job.id].waits_for_predecessor() or bool(self._key_blockers(job))
 
     def _holder(self, lock: str | None) -> str | None:
         return next((job.id for job in self.jobs
@@ -189,12 +195,13 @@ class MemoryQueue:
                     None) if lock else None
 
     def _may_start(self, job: MemoryJob) -> bool:
-        """Delays take no time here, so a job expires also if it would be due too late."""
         details = self._details[job.id]
-        if (details.expires_at is not None and details.attempted_at is None
-                and details.expires_at <= max(_now_ms(), job.scheduled_at or 0)):
-            job.state, job.error = "discarded", "the job expired before it started"
-            details.ended_at = _now_ms()
+        if self._waits_for_jobs(job):
+            self._passed_over[job.id] = job
+            return False
+        if details.has_expired():
+            details.discard("the job expired before it started")
+            details.spread()
         elif details.lock and self._holder(details.lock) not in (None, job.id):
             self._locked_out.setdefault(details.lock, []).append(job)
             return False
@@ -205,10 +212,11 @@ class MemoryQueue:
         if error or details.attempts:
             details.attempts.append({
                 "attempt": job.attempt, "worker": "test", "started_at": details.attempted_at,
-                "ended_at": _now_ms(), "error": error, "traceback": traceback})
+                "ended_at": now_ms(), "error": error, "traceback": traceback})
             del details.attempts[:-_KEPT_ATTEMPTS]
 
     def _run_attempts(self, job: MemoryJob) -> None:
+        details = self._details[job.id]
         while job.state not in (*ENDED, "executing") and not self._awaits_call(job):
             task = self._find_task(job.task)
             with self._starting:  # a test may await one job in several threads
@@ -216,11 +224,16 @@ class MemoryQueue:
                     return
                 job.attempt += job.state != "retryable"
                 job.state = "executing"
-                self._details[job.id].runs += 1
+                details.runs += 1
+                details.is_running = True
             # As in a worker, the task does not see the context of a web request.
-            kind, report, error, self._calls[job.id] = contextvars.Context().run(
-                self._attempt, task, job)
+            try:
+                kind, report, error, self._calls[job.id] = contextvars.Context().run(
+                    self._attempt, task, job)
+            finally:
+                details.is_running = False
             if job.state == "cancelled":  # by the job itself, or by another thread
+                details.spread()
                 self._note_attempt(job, "the job was cancelled during the run")
                 self._call_discard_hooks(task, job, error)
                 return
@@ -238,7 +251,8 @@ class MemoryQueue:
             else:
                 self._note_attempt(job, job.error, job.traceback)
             if job.state in ENDED:
-                self._details[job.id].ended_at = _now_ms()
+                details.ended_at = now_ms()
+                details.spread()
                 task._ends_in_memory(self._described(job), error)
                 self._call_discard_hooks(task, job, error)
 
@@ -248,28 +262,55 @@ class MemoryQueue:
         contextvars.Context().run(call_discard_hooks, task._app, described, error,
                                   self._completer(), _CALL_SECONDS)
 
+    def _predecessors(self, request: Message) -> list[Details]:
+        options = request["options"]
+        if "after" not in options:
+            return []
+        if options["retries"] > _MAX_DEPENDENT_RETRIES and not options.get("always"):
+            raise QueueError("a job that waits for others can have at most "
+                             f"{_MAX_DEPENDENT_RETRIES} retries, unless it has `always`",
+                             "invalid_options")
+        known = {job.id for job in self.jobs}
+        for unknown in set(options["after"]) - known - set(request.get("pending", ())):
+            raise QueueError(f"cannot wait for job {unknown}, which has expired or was never "
+                             "stored", "unknown_job")
+        return [self._details[one] for one in options["after"] if one in known]
+
+    def _job_to_merge_with(self, request: Message) -> MemoryJob | None:
+        live = [one for one in self._jobs_of_key(request["task"], request["unique"])
+                if one.job.state not in ENDED]
+        if not live:
+            return None
+        newest = live[-1]
+        # As text, since Python takes 1, 1.0 and True for equal.
+        texts = {json.dumps(args, sort_keys=True) for args in (newest.job.args, request["args"])}
+        does_same = len(texts) == 1 and newest.job.state != "executing" and not newest.has_expired()
+        return newest.job if does_same or not request["merges"] else None
+
     def _enqueue(self, request: Message) -> MemoryJob:
         task, key, options = request["task"], request["unique"], request["options"]
-        for job in self.jobs if key is not None else ():
-            if (job.task, job.unique) == (task, key) and job.state not in ENDED:
-                return job
+        after = self._predecessors(request)
+        if (waiting := self._job_to_merge_with(request)) is not None:
+            return waiting
         try:
             check_value_count(task, request["args"])
         except ValueError as refusal:  # not raised, so that existing tests keep passing
             log.warning("a real queue would refuse this job: %s", refusal)
-        now = _now_ms()
+        now = now_ms()
         due = now + options["delay_ms"] if options.get("delay_ms") else options.get("run_at")
         job = MemoryJob(options["id"], task, request["args"], options["queue"], key, now, due,
                         "scheduled" if (due or 0) > now else "available")
-        self._details[job.id] = details = _Details(options["retries"] + 1, lock=options.get("lock"))
+        self._details[job.id] = details = Details(
+            job, options["retries"] + 1, lock=options.get("lock"), after=after,
+            always=options.get("always", False))
         details.expires_at = (options.get("expires_at") if options.get("expires_ms") is None
                               else max(due or 0, now) + options["expires_ms"])
         details.timeout_ms = options["timeout_ms"] if options.get("own_timeout") else None
         self.jobs.append(job)
-        if self._eager and self._defers():
-            self._deferred.append(job)
-        elif self._eager:
-            self._run(job)
+        for one in after:
+            one.dependents.append(details)
+        details.spread()
+        self._run_if_eager(job)
         return job
 
     def _described(self, job: MemoryJob) -> Message:
@@ -282,6 +323,10 @@ class MemoryQueue:
             "attempts": details.attempts, "lock": details.lock,
             "lock_holder": self._holder(details.lock),
             "expires_at": details.expires_at if details.attempted_at is None else None}
+        awaited = [*details.after, *(self._key_blockers(job)[:1] if waits else ())]
+        for one in awaited if job.state not in ("completed", "cancelled") else ():
+            if one.standing() != "completed":
+                described.setdefault("after", {}).setdefault(one.standing(), []).append(one.job.id)
         if job.error:
             described["last_error"] = {"message": job.error, "traceback": job.traceback}
         if job.state == "executing" and details.reporter.latest:
@@ -298,19 +343,28 @@ class MemoryQueue:
                 "jobs": [self._described(job) for job in older if _is_selected(job, request)]}
 
     def _retry(self, job: MemoryJob) -> None:
+        details = self._details[job.id]
         if job.state not in ("discarded", "retryable"):
             raise QueueError(f"the job is {job.state}", "invalid_transition")
         if job.state == "discarded":
-            job.state, job.attempt = "available", 0
-        self._details[job.id].ended_at = self._details[job.id].expires_at = None
-        if self._eager and self._defers():
-            self._deferred.append(job)
-        elif self._eager:
-            self._run(job)
+            if details.failed_predecessor():
+                raise QueueError(job.error, "invalid_transition")
+            details.renew()
+        for one in job, *details.spread():
+            self._run_if_eager(one)
+
+    def _cancel(self, job: MemoryJob) -> None:
+        job.state, self._details[job.id].ended_at = "cancelled", now_ms()
+        self._details[job.id].spread()
+        for one in self._take_unblocked():
+            self._run_if_eager(one)
 
     def _answer(self, request: Message) -> Message:
         if request["type"] == "jobs":
             return self._list(request)
+        if request["type"] == "check_job":
+            self._predecessors(request)
+            return {"type": "reply"}
         found = ([self._enqueue(request)] if request["type"] == "enqueue"
                  else [one for one in self.jobs if one.id == request["job_id"]])
         if not found:
@@ -318,13 +372,13 @@ class MemoryQueue:
         (job,) = found
         function = "continues" if job.state == "executing" else "not_running"
         if request["type"] in ("cancel", "stop") and job.state not in ENDED:
-            job.state, self._details[job.id].ended_at = "cancelled", _now_ms()
+            self._cancel(job)
         elif request["type"] == "stop" and job.state != "cancelled":
             raise QueueError(f"the job is {job.state}", "invalid_transition")
         elif request["type"] == "retry":
             self._retry(job)
         elif request.get("awaited"):
-            self._run(job)
+            self._run_awaited(job)
         return {"type": "reply", "job_id": job.id, "status": job.state, "result": job.result,
                 "job": self._described(job), "function": function}
 

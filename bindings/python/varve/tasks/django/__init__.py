@@ -21,7 +21,8 @@ from django.core.exceptions import ImproperlyConfigured
 from django.db import close_old_connections, connections
 from django.utils.module_loading import import_string
 
-from .._client import QueueError, accepted
+from .._after import accepted_job, predecessor_ids
+from .._client import QueueError
 from .._commit import DeferredJob
 from .._contexts import check_factory
 from .._handle import failure_of
@@ -77,10 +78,12 @@ class Using:
 
 def using(task: Any, *, lock: str | None = None,
           expires: Duration | datetime.datetime | None = None,
-          timeout: Duration | None = None) -> Using:
+          timeout: Duration | None = None, unique: str | None = None, after: Any = None,
+          always: bool | None = None) -> Using:
     """Adds options of `varve.tasks.Task.using` to a Django task, whose own `using` has no room for
-    them."""
-    options = {"lock": lock, "expires": expires, "timeout": timeout}
+    them. `after` also takes the results of Django's `enqueue`."""
+    options = {"lock": lock, "expires": expires, "timeout": timeout, "unique": unique,
+               "after": None if after is None else predecessor_ids(after), "always": always}
     return Using(task, {name: value for name, value in options.items() if value is not None})
 
 
@@ -316,7 +319,7 @@ class Backend(_BaseTaskBackend):
         request = own._request((), arguments, full=True)
         if databases := self._awaited_databases(own.name):
             return self._enqueue_on_commit(task, self.app._deferred(request), databases)
-        job = accepted(*self.app._exchange([request]))["job"]
+        job = accepted_job(*self.app._exchange([request]))["job"]
         result = self._result(task, {"id": job["id"], "inserted_at": job["inserted_at"],
                                      "args": arguments})
         _signals.task_enqueued.send(type(self), task_result=result)
@@ -324,6 +327,7 @@ class Backend(_BaseTaskBackend):
 
     def _enqueue_on_commit(self, task: Any, job: DeferredJob, databases: Sequence[Any]) -> Any:
         def announce(reply: Message) -> None:
+            object.__setattr__(result, "id", job.id)  # another, if it has merged
             object.__setattr__(result, "enqueued_at", _time(reply["job"]["inserted_at"]))
             _signals.task_enqueued.send_robust(type(self), task_result=result)
 

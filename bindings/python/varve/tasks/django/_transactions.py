@@ -118,10 +118,13 @@ def _follow_rollbacks(connection: Any) -> None:
 
 
 def wait_for_commit(job: DeferredJob, databases: Sequence[Any]) -> None:
-    """For the first job of a transaction, raises QueueError if no server answers."""
+    """Raises QueueError for an unknown predecessor, and for the first job of a transaction if no
+    server answers."""
     if not any(callback.waiting.job.backlog is job.backlog
                for connection in databases for callback in _callbacks(connection)):
         job.backlog.require_server()
+    job.check_predecessors(callback.waiting.job for connection in databases
+                           for callback in _callbacks(connection))
     waiting = _Waiting(job, databases)
     for connection in databases:
         _follow_rollbacks(connection)

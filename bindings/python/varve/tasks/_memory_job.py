@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The jobs of a queue in memory, and how they wait for each other. The rules are the server's, in
+src/tay/queue/engine/job_graph.hpp and key_table.hpp."""
+import dataclasses
+import time
+from typing import Any
+
+from ._info import ENDED
+from ._progress import Reporter
+from ._values import Message
+
+
+def now_ms() -> int:
+    return time.time_ns() // 1_000_000
+
+
+@dataclasses.dataclass
+class MemoryJob:
+    """A job of a MemoryQueue. Times are milliseconds since 1970."""
+
+    id: str
+    task: str
+    args: dict[str, Any]
+    queue: str
+    unique: str | None
+    inserted_at: int
+    scheduled_at: int | None
+    state: str
+    attempt: int = 0
+    result: Any = None
+    error: str = ""
+    traceback: str = ""
+
+
+@dataclasses.dataclass(eq=False, repr=False)
+class Details:
+    """What the server knows of a job, besides the fields of a MemoryJob."""
+
+    job: MemoryJob
+    max_attempts: int
+    runs: int = 0
+    attempted_at: int | None = None
+    ended_at: int | None = None
+    lock: str | None = None
+    expires_at: int | None = None
+    timeout_ms: int | None = None  # if it replaces the task's
+    attempts: list[Message] = dataclasses.field(default_factory=list)
+    reporter: Reporter = dataclasses.field(default_factory=Reporter)  # of the latest run
+    is_running: bool = False  # its function, also after a cancellation
+    after: list[Details] = dataclasses.field(default_factory=list)
+    always: bool = False
+    dependents: list[Details] = dataclasses.field(default_factory=list)
+
+    def has_expired(self) -> bool:
+        """Delays take no time here, so a job expires also if it would be due too late."""
+        return (self.expires_at is not None and self.attempted_at is None
+                and self.expires_at <= max(now_ms(), self.job.scheduled_at or 0))
+
+    def is_unfinished(self) -> bool:
+        return self.job.state not in ENDED or self.is_running
+
+    def standing(self) -> str:
+        return "still_running" if self.job.state in ENDED and self.is_running else self.job.state
+
+    def waits_for_predecessor(self) -> bool:
+        return any(one.is_unfinished() for one in reversed(self.after))  # the last ends last
+
+    def failed_predecessor(self) -> Details | None:
+        """One that keeps this job from running."""
+        failed = (one for one in self.after if one.job.state in ("discarded", "cancelled"))
+        return None if self.always else next(failed, None)
+
+    def discard(self, error: str) -> None:
+        self.job.state, self.job.error, self.ended_at = "discarded", error, now_ms()
+
+    def renew(self) -> None:
+        self.job.state, self.job.attempt = "available", 0
+        self.ended_at = self.expires_at = None
+
+    def _follow_predecessors(self) -> None:
+        job = self.job
+        if (job.state == "discarded" and not self.always and not self.failed_predecessor()
+                and any(one.job.state not in ENDED for one in self.after)):
+            self.renew()
+        if job.state not in ("scheduled", "available") or not self.after:
+            return
+        if self.waits_for_predecessor():
+            job.state = "scheduled"
+        elif cause := self.failed_predecessor():
+            self.discard(cause.job.error if cause.failed_predecessor() else
+                         f"the job did not run, because job {cause.job.id} ({cause.job.task}) was "
+                         f"{cause.job.state}")
+        else:
+            job.state = "scheduled" if (job.scheduled_at or 0) > now_ms() else "available"
+
+    def spread(self) -> list[MemoryJob]:
+        """Call after each change of the job. Returns the dependents that are retried with it."""
+        self._follow_predecessors()
+        resumed: list[MemoryJob] = []
+        changed = [self]
+        while changed:
+            for one in changed.pop().dependents:
+                had_ended = one.job.state in ENDED
+                one._follow_predecessors()
+                if had_ended != (one.job.state in ENDED):
+                    changed.append(one)
+                    resumed += [one.job] if had_ended else []
+        return resumed

@@ -72,7 +72,7 @@ foreach(name crypto simdjson)
     string(APPEND varve_package_facts "set(varve_${name}_file \"${file}\")\n")
   endif()
 endforeach()
-install(TARGETS varve varve_hidden ${varve_component_targets} EXPORT varve_targets
+install(TARGETS varve varve_hidden varve_reflection ${varve_component_targets} EXPORT varve_targets
         ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT Development)
 if(VARVE_BUILD_SHARED)
   install(TARGETS varve_shared EXPORT varve_targets

@@ -75,6 +75,13 @@ foreach(name ${varve_light_components} ${varve_formats})
   endif()
 endforeach()
 
+# For documents without macros, in addition to one of the other targets. It needs GCC.
+add_library(varve_reflection INTERFACE)
+add_library(varve::reflection ALIAS varve_reflection)
+set_target_properties(varve_reflection PROPERTIES EXPORT_NAME reflection)
+target_compile_features(varve_reflection INTERFACE cxx_std_26)
+target_compile_options(varve_reflection INTERFACE "$<$<COMPILE_LANGUAGE:CXX>:-freflection>")
+
 # For a plugin, in addition to one of the other targets.
 add_library(varve_hidden INTERFACE)
 add_library(varve::hidden ALIAS varve_hidden)

@@ -265,7 +265,7 @@ void repeated_keys() {
 
 template <class T>
 void check_struct() {
-  if constexpr (is_allowed<T>) {
+  if constexpr (is_allowed<T> || DeclaredByReflection<T>) {
     return;
   } else if constexpr (DeclaredOutside<T>) {
     if constexpr (OmitsMember<T>) {

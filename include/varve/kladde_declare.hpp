@@ -111,6 +111,10 @@ using StoredType = std::remove_cvref_t<decltype(StoredAs<T>::store(std::declval<
 
 template <class T>
 concept DeclaredOutside = requires { kladde_declaration(About<T>()); };
+// The declaration of kladde_reflection.hpp has a fourth element, unlike that of the macro.
+template <class T>
+concept DeclaredByReflection =
+    DeclaredOutside<T> && std::tuple_size_v<decltype(kladde_declaration(About<T>()))> == 4;
 template <class T>
 concept Struct = (requires { T::kladde_field_names; } || DeclaredOutside<T>) && !Converted<T>;
 

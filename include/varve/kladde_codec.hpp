@@ -83,7 +83,8 @@ struct LeafCodec {
   }
 };
 
-// A char is unsigned on every platform.
+// A char is stored as an unsigned byte on every platform. Any byte but 0 is a true bool, since
+// files of earlier releases may have one.
 template <Scalar T>
 struct Codec<T> : LeafCodec<T> {
   static constexpr bool fixed = true;
@@ -93,11 +94,13 @@ struct Codec<T> : LeafCodec<T> {
     Type type;
     if constexpr (std::is_same_v<T, bool>) {
       type.primitive = Primitive::boolean;
+    } else if constexpr (std::is_same_v<T, char>) {
+      type = Descriptors::char_of();
     } else if constexpr (std::is_floating_point_v<T>) {
       type.primitive = size == 4 ? Primitive::f32 : Primitive::f64;
     } else {
-      constexpr bool k_is_signed = std::is_signed_v<T> && !std::is_same_v<T, char>;
-      type.primitive = static_cast<Primitive>(std::countr_zero(size) + (k_is_signed ? 4 : 0));
+      type.primitive =
+          static_cast<Primitive>(std::countr_zero(size) + (std::is_signed_v<T> ? 4 : 0));
     }
     return type;
   }
@@ -109,7 +112,11 @@ struct Codec<T> : LeafCodec<T> {
         return {};
       }
     }
-    put_bytes(out, &value, size);
+    if constexpr (std::is_same_v<T, bool>) {
+      put_bools(out, &value, 1);
+    } else {
+      put_bytes(out, &value, size);
+    }
     return {};
   }
   static bool decode(Input& in, T& value) {
@@ -120,15 +127,25 @@ struct Codec<T> : LeafCodec<T> {
         return true;
       }
     }
-    std::memcpy(&value, std::exchange(in.at, in.at + size), size);
+    if constexpr (std::is_same_v<T, bool>) {
+      value = *in.at++ != std::byte{0};
+    } else {
+      std::memcpy(&value, std::exchange(in.at, in.at + size), size);
+    }
     return true;
   }
   // Bits are compared, because -0.0 equals 0.0 and a NaN equals nothing.
   static bool same(Former& old, const T& value) {
-    using Bits = std::array<std::byte, size>;
-    T stored{};
-    decode(old, stored);
-    return std::memcmp(std::bit_cast<Bits>(stored).data(), &value, size) == 0;
+    if constexpr (std::is_same_v<T, bool>) {
+      // A stray byte on either side differs, so the save replaces it.
+      const std::byte stored = *old.at++;
+      return stored <= std::byte{1} && std::memcmp(&stored, &value, size) == 0;
+    } else {
+      using Bits = std::array<std::byte, size>;
+      T stored{};
+      decode(old, stored);
+      return std::memcmp(std::bit_cast<Bits>(stored).data(), &value, size) == 0;
+    }
   }
 };
 
@@ -177,7 +194,9 @@ struct Codec<T> {
   }
   static Result<void> encode(Output& out, const T& value) { return put_utf8(out, layout, value); }
   static bool decode(Input& in, T& value) {
-    value.assign(text_of(take_content(in, layout)));
+    const std::string_view text = text_of(take_content(in, layout));
+    value.clear();
+    value.append(text.data(), text.size());  // faster than assign(), which allows for an overlap
     return true;
   }
   static bool same(Former& old, const T& value) {
@@ -228,6 +247,9 @@ struct Codec<V> {
     if constexpr (is_raw()) {
       return put_content(out, layout, raw_bytes(value));
     } else {
+      if (needs_new_stack(out.depth)) {
+        return encode_on_new_stack(out, {std::addressof(value), encode_again});
+      }
       std::vector<std::byte> content;
       content.reserve(k_is_packed ? 0 : items(value).size() * Codec<T>::size);
       Output inner{out.heap, content, k_is_packed, out.depth + 1};
@@ -238,11 +260,14 @@ struct Codec<V> {
     }
   }
   static bool decode(Input& in, V& value) {
+    if (needs_new_stack(in.depth)) {
+      return decode_on_new_stack(in, std::addressof(value), decode_erased<Codec, V>);
+    }
     const auto content = take_content(in, layout);
     Items& all = value;
     all.clear();
-    if (content.empty() || (in.depth == k_max_decoded_depth && !ByteString<V>)) {
-      return content.empty();
+    if (content.empty()) {
+      return true;
     }
     if constexpr (is_raw()) {
       all.resize(content.size() / sizeof(T));
@@ -254,11 +279,13 @@ struct Codec<V> {
       }
       Input inner{in.heap, content.data(), k_is_packed, in.depth + 1};
       while (inner.at != content.data() + content.size()) {
-        T element{};
-        if (!Codec<T>::decode(inner, element)) {
+        if constexpr (std::same_as<T, bool>) {
+          bool element = false;
+          Codec<T>::decode(inner, element);
+          all.push_back(element);
+        } else if (!Codec<T>::decode(inner, all.emplace_back())) {
           return false;
         }
-        all.push_back(std::move(element));
       }
       return true;
     }
@@ -267,6 +294,9 @@ struct Codec<V> {
     if constexpr (is_raw()) {
       return same_content(old, layout, raw_bytes(value));
     } else {
+      if (needs_new_stack(old.depth)) {
+        return false;
+      }
       Former inner = enter_content(old, layout);
       if (!k_is_packed &&
           static_cast<std::size_t>(inner.end - inner.at) != items(value).size() * Codec<T>::size) {
@@ -286,8 +316,12 @@ struct Codec<V> {
     if constexpr (is_raw()) {
       return merge_content(out, old, layout, raw_bytes(value), sizeof(T));
     } else if constexpr (std::same_as<T, bool>) {
-      const std::vector<std::uint8_t> flags(all.begin(), all.end());
-      return merge_content(out, old, layout, std::as_bytes(std::span(flags)), 1);
+      std::vector<std::byte> flags;
+      Output inner{out.heap, flags, false};
+      for (const bool& flag : all) {
+        put_bools(inner, &flag, 1);
+      }
+      return merge_content(out, old, layout, flags, 1);
     } else if constexpr (k_is_contiguous) {
       return merge_elements(out, old, type,
                             {operations_of<T>(), all.size(), all.data(), sizeof(T)});
@@ -305,6 +339,9 @@ struct Codec<V> {
   static constexpr bool k_is_contiguous = std::derived_from<V, std::vector<T>>;
   using Items = std::conditional_t<k_is_contiguous, std::vector<T>, V>;
   static const Items& items(const V& value) { return value; }
+  static Result<void> encode_again(Output& out, const void* value) {
+    return encode(out, *static_cast<const V*>(value));
+  }
   // Whether the elements are in memory as they are stored.
   static constexpr bool is_raw() {
     if constexpr (k_is_contiguous && Scalar<T> && !std::same_as<T, bool>) {
@@ -392,6 +429,11 @@ struct Codec<T> {
 };
 
 template <Converted T>
+auto stored_form_of(const T& value) {
+  return detail::hold_result([&]() -> decltype(auto) { return StoredAs<T>::store(value); });
+}
+
+template <Converted T>
 struct Codec<T> {
   using Merged = T;
   using Stored = StoredType<T>;
@@ -399,30 +441,30 @@ struct Codec<T> {
   static constexpr std::size_t size = Codec<Stored>::size;
   static Type describe(Descriptors& all) { return Codec<Stored>::describe(all); }
   static Result<void> encode(Output& out, const T& value) {
-    return Codec<Stored>::encode(out, StoredAs<T>::store(value));
+    return Codec<Stored>::encode(out, detail::stored_form_of(value)->value);
   }
   static bool decode(Input& in, T& value) {
-    Stored stored{};
+    auto stored = hold<Stored>();
     [[maybe_unused]] const Input begin = in;
-    if (!Codec<Stored>::decode(in, stored)) {
+    if (!Codec<Stored>::decode(in, stored->value)) {
       return false;
     }
-    if constexpr (std::same_as<decltype(StoredAs<T>::load(std::move(stored))), Result<T>>) {
-      Result<T> loaded = StoredAs<T>::load(std::move(stored));
-      if (!loaded) {
-        return refuse_stored(begin, size, std::move(loaded).error());
+    auto loaded = detail::hold_result([&] { return StoredAs<T>::load(std::move(stored->value)); });
+    if constexpr (std::same_as<decltype(loaded->value), Result<T>>) {
+      if (!loaded->value) {
+        return refuse_stored(begin, size, std::move(loaded->value).error());
       }
-      value = *std::move(loaded);
+      value = *std::move(loaded->value);
     } else {
-      value = StoredAs<T>::load(std::move(stored));
+      value = std::move(loaded->value);
     }
     return true;
   }
   static bool same(Former& old, const T& value) {
-    return same_value<Stored>(old, StoredAs<T>::store(value));
+    return same_value<Stored>(old, detail::stored_form_of(value)->value);
   }
   static Result<void> merge(Output& out, Former& old, std::uint32_t type, const T& value) {
-    return merge_value<Stored>(out, old, type, StoredAs<T>::store(value));
+    return merge_value<Stored>(out, old, type, detail::stored_form_of(value)->value);
   }
 };
 

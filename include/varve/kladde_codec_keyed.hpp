@@ -83,11 +83,23 @@ std::span<const std::byte> simple_key_bytes(const K& key) {
   }
 }
 
+// Whether the key consists of bools, whose bytes may be other than 0 and 1.
+template <class K>
+inline constexpr bool is_bool_key = std::same_as<K, bool>;
+template <std::size_t N>
+inline constexpr bool is_bool_key<std::array<bool, N>> = true;
+// Whether key_bytes() needs its buffer.
+template <class K>
+inline constexpr bool is_buffered_key = is_rewritten_key<K> || Tuple<K> || is_bool_key<K>;
+void append_bools(std::string& buffer, std::span<const std::byte> bools);
+
 // The parts of a tuple follow each other without padding. A string among them follows its length.
 template <class K>
 void append_key(std::string& buffer, const K& key, bool is_part) {
   if constexpr (Tuple<K>) {
     std::apply([&](const auto&... part) { (detail::append_key(buffer, part, true), ...); }, key);
+  } else if constexpr (is_bool_key<K>) {
+    append_bools(buffer, detail::simple_key_bytes(key));
   } else {
     const std::span<const std::byte> bytes = detail::simple_key_bytes(key);
     if (StringKey<K> && is_part) {
@@ -101,7 +113,7 @@ void append_key(std::string& buffer, const K& key, bool is_part) {
 // What a map's index compares. It points into `key` or `buffer`.
 template <class K>
 std::span<const std::byte> key_bytes(const K& key, [[maybe_unused]] std::string& buffer) {
-  if constexpr (is_rewritten_key<K> || Tuple<K>) {
+  if constexpr (is_buffered_key<K>) {
     buffer.clear();
     detail::append_key(buffer, detail::stored_key(key), false);
     return std::as_bytes(std::span(buffer));
@@ -139,20 +151,25 @@ struct SlotsCodec {
     return put_entries(out, entries);
   }
   static bool decode(Input& in, C& value) {
+    if (needs_new_stack(in.depth)) {
+      return decode_on_new_stack(in, std::addressof(value), decode_erased<SlotsCodec, C>);
+    }
     const auto content = take_content(in, Layout::slotted);
     value.clear();
     for (std::size_t at = 0; at < content.size(); at += slot_bytes()) {
       Input inner{in.heap, content.data() + at + 1, false, in.depth + 1};
       K key{};
       if (content[at] != std::byte{0} &&
-          (in.depth == k_max_decoded_depth || !Codec<K>::decode(inner, key) ||
-           !add_entry(inner, value, key))) {
+          (!Codec<K>::decode(inner, key) || !add_entry(inner, value, key))) {
         return false;
       }
     }
     return true;
   }
   static bool same(Former& old, const C& value) {
+    if (needs_new_stack(old.depth)) {
+      return false;
+    }
     Former slots = enter_content(old, Layout::slotted);
     if constexpr (k_is_hashed) {
       return same_by_key(slots, value);
@@ -235,7 +252,8 @@ struct SlotsCodec {
     } else if constexpr (requires { container[key]; }) {
       return Codec<V>::decode(in, container[key]);
     } else {
-      return Codec<V>::decode(in, container.emplace(key, V{})->second);  // a multimap
+      const auto added = container.emplace(key, std::move(hold<V>()->value));  // a multimap
+      return Codec<V>::decode(in, added->second);
     }
   }
   template <class Item>

@@ -45,7 +45,10 @@ struct ArrayCodec {
     return Descriptors::tuple_of("Array", std::vector<std::uint32_t>(N, all.index_of<T>()));
   }
   static Result<void> encode(Output& out, const A& value) {
-    if constexpr (Scalar<T> && Merges<T> && N > 0) {
+    if constexpr (std::same_as<T, bool> && N > 0) {
+      put_bools(out, std::data(value), N);
+      return {};
+    } else if constexpr (Scalar<T> && Merges<T> && N > 0) {
       if (!out.packed) {
         put_bytes(out, std::data(value), size);
         return {};
@@ -266,11 +269,14 @@ struct Codec<P> : UnionCodec<1, Id> {
     });
   }
   static bool decode(Input& in, P& value) {
+    if (needs_new_stack(in.depth)) {
+      return decode_on_new_stack(in, std::addressof(value), decode_erased<Codec, P>);
+    }
     value.reset();
     return Codec::decode_variant(in, [&](std::uint64_t index) {
       Input inner{in.heap, index == 0 ? nullptr : take_target(in), false, in.depth + 1};
-      if (inner.at == nullptr || in.depth == k_max_decoded_depth) {
-        return inner.at == nullptr;
+      if (inner.at == nullptr) {
+        return true;
       }
       auto target = std::make_unique<T>();
       const bool decoded = Codec<T>::decode(inner, *target);
@@ -284,7 +290,7 @@ struct Codec<P> : UnionCodec<1, Id> {
         return index == 0 && !value;
       }
       Former inner = enter_content(old, Layout::slotted);
-      return inner.at != inner.end && same_value<T>(inner, *value);
+      return inner.at != inner.end && !needs_new_stack(old.depth) && same_value<T>(inner, *value);
     });
   }
   static Result<void> merge(Output& out, Former& old, std::uint32_t type, const P& value) {

@@ -52,9 +52,8 @@ Result<void> with_fields_of(const void* value, const UseFields& use) {
         },
         detail::fields_of(*static_cast<const T*>(value)));
   }
-  if constexpr (requires { T{}; }) {
-    const T fresh{};
-    return with_fields_of<T>(std::addressof(fresh), use);
+  if constexpr (requires { T(); }) {
+    return with_fields_of<T>(std::addressof(hold<T>()->value), use);
   } else {
     return no_default_constructor(struct_name_of<T>());
   }
@@ -82,10 +81,11 @@ Result<void> with_elements_of(const void* value, const UseFields& use) {
 template <Converted T, WithFields WithStored>
 Result<void> with_stored_form_of(const void* value, const UseFields& use) {
   const auto with = [&](const T& original) {
-    const StoredType<T>& stored = StoredAs<T>::store(original);
+    auto held = detail::stored_form_of(original);
+    const StoredType<T>& stored = held->value;
     return WithStored(std::addressof(stored), use);
   };
-  return value != nullptr ? with(*static_cast<const T*>(value)) : with(T{});
+  return value != nullptr ? with(*static_cast<const T*>(value)) : with(hold<T>()->value);
 }
 
 template <class T>

@@ -3,7 +3,7 @@
 // vector, deque, list, array, C arrays, pair, tuple, map, unordered_map, set, unordered_set,
 // optional, unique_ptr, variant, monostate, chrono durations and times of the system clock, the
 // structs and enums of kladde_codec.hpp and kladde_declare.hpp, and the compact containers of
-// kladde_encoding.hpp, nested freely.
+// kladde_encoding.hpp, nested freely. kladde_reflection.hpp makes the macros unnecessary.
 //
 //   VARVE_ASSIGN(auto file, kladde::Document<Note>::open_evolving("note.kladde"));
 //   VARVE_ASSIGN(Note note, file.root().get());
@@ -44,9 +44,16 @@ template <class Old, class New, class Convert>
 Conversion conversion_of(Convert convert) {
   return [shared = std::make_shared<Convert>(std::move(convert))](
              const Location& root, const StoreValue& store) -> Result<void> {
-    VARVE_ASSIGN(Old value, Ref<Old>(root).get());
-    VARVE_ASSIGN(const New converted, Result<New>((*shared)(std::move(value))));
-    return store(encoder_of(converted));
+    auto old = detail::hold_result([&] { return Ref<Old>(root).get(); });
+    VARVE_TRY(old->value);
+    auto converted = detail::hold_result([&] { return (*shared)(*std::move(old->value)); });
+    if constexpr (std::same_as<decltype(converted->value), New>) {
+      return store(encoder_of(converted->value));
+    } else {
+      auto result = detail::hold_result([&] { return Result<New>(std::move(converted->value)); });
+      VARVE_TRY(result->value);
+      return store(encoder_of(*result->value));
+    }
   };
 }
 struct History {
@@ -114,16 +121,18 @@ class Migrations {
   detail::History history_;
 };
 
-// A file whose root is a T. Not thread-safe. Durability is that of Store: a completed mutation
-// survives the death of the process, and a power cut once sync() or close() has returned. A change
-// after which the file would not open with the same options fails with ErrorCode::limit.
+// A file whose root is a T. Not thread-safe. A mutation is on disk when its call returns, or that
+// of the outermost transact(), unless StoreOptions::defer_sync is set. After a failed write or
+// sync, the file may have the change or not: open it again. A change after which the file would not
+// open with the same options fails with ErrorCode::limit.
 template <class T>
 class Document {
  public:
   // Opens the file, or creates it with `initial`. Of several processes that call it at once, one
   // gets the file and the others ErrorCode::locked. Fails with ErrorCode::damaged if the value is
-  // invalid, and ErrorCode::limit if it is larger than `options.max_memory_bytes`. With
-  // `options.read_only` the file must exist, the document is a snapshot, and mutations fail.
+  // invalid or damage may have taken a saved change, and ErrorCode::limit if it is larger than
+  // `options.max_memory_bytes`. With `options.read_only` the file must exist, the document is a
+  // snapshot, and mutations fail.
   //
   // It converts a file that an earlier declaration of T wrote. Fields, enumerators and alternatives
   // are matched by name at any depth, and may be added or reordered. A new field takes its default
@@ -137,7 +146,8 @@ class Document {
   // ".NAME.earlier", for rolling the program back. With `options.read_only`, the value is converted
   // in memory instead, now and by each refresh().
   static Result<Document> open_evolving(io::FileSystem& files, const std::string& path,
-                                        const T& initial = {}, const StoreOptions& options = {}) {
+                                        const T& initial = detail::hold<T>()->value,
+                                        const StoreOptions& options = {}) {
     return open_evolving(files, path, Migrations<T>(), initial, options);
   }
   // The same with numbered steps. The file is matched by name only to the type of its own version,
@@ -146,7 +156,8 @@ class Document {
   // keeps the steps' functions for refresh(), so what they refer to must outlive it.
   template <std::same_as<Migrations<T>> Versions>  // so that braces are never taken for versions
   static Result<Document> open_evolving(io::FileSystem& files, const std::string& path,
-                                        const Versions& versions, const T& initial = {},
+                                        const Versions& versions,
+                                        const T& initial = detail::hold<T>()->value,
                                         const StoreOptions& options = {}) {
     VARVE_ASSIGN(detail::HeapPointer heap,
                  detail::open_evolving_heap(files, path, versions.history_,
@@ -156,7 +167,8 @@ class Document {
   // For a file that must not exist: EEXIST if the path does. The file appears with its type and
   // root, or not at all. It has no version.
   static Result<Document> create(io::FileSystem& files, const std::string& path,
-                                 const T& initial = {}, const StoreOptions& options = {}) {
+                                 const T& initial = detail::hold<T>()->value,
+                                 const StoreOptions& options = {}) {
     VARVE_ASSIGN(detail::HeapPointer heap,
                  detail::create_heap(files, path, types(), detail::encoder_of(initial), options));
     return Document(std::move(heap));
@@ -173,16 +185,19 @@ class Document {
   }
 
   // The same calls for a file of the operating system.
-  static Result<Document> open_evolving(const std::string& path, const T& initial = {},
+  static Result<Document> open_evolving(const std::string& path,
+                                        const T& initial = detail::hold<T>()->value,
                                         const StoreOptions& options = {}) {
     return open_evolving(io::posix_file_system(), path, initial, options);
   }
   template <std::same_as<Migrations<T>> Versions>
   static Result<Document> open_evolving(const std::string& path, const Versions& versions,
-                                        const T& initial = {}, const StoreOptions& options = {}) {
+                                        const T& initial = detail::hold<T>()->value,
+                                        const StoreOptions& options = {}) {
     return open_evolving(io::posix_file_system(), path, versions, initial, options);
   }
-  static Result<Document> create(const std::string& path, const T& initial = {},
+  static Result<Document> create(const std::string& path,
+                                 const T& initial = detail::hold<T>()->value,
                                  const StoreOptions& options = {}) {
     return create(io::posix_file_system(), path, initial, options);
   }
@@ -216,13 +231,13 @@ class Document {
   // transact() or for_each(). A writer is always up to date.
   Result<bool> refresh() { return detail::refresh_heap(*heap_); }
 
-  // As those of Store; not allowed inside transact().
+  // As those of Store; not allowed inside transact(). Only StoreOptions::defer_sync needs sync().
   Result<void> sync() { return with_store(&Store::sync); }
   Result<void> flush() { return with_store(&Store::flush); }
   Result<void> compact() { return with_store(&Store::compact); }
   Result<void> close() { return detail::close_heap(*heap_); }
-  // StoreStatus::lost_header shows whether opening found the newer header damaged, in which case
-  // the value may be an older one.
+  // StoreStatus::lost_header shows whether opening found the newer header invalid in a way that a
+  // crash explains. If there was no crash, the value may be an older one.
   Result<StoreStatus> status() {
     VARVE_ASSIGN(Store * store, detail::idle_store(*heap_));
     return store->status();

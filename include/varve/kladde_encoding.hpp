@@ -26,6 +26,7 @@
 #include "varve/cxx23.hpp"
 #include "varve/kladde.hpp"
 #include "varve/kladde_declare.hpp"
+#include "varve/kladde_reflection.hpp"
 #include "varve/kladde_types.hpp"
 #include "varve/result.hpp"
 
@@ -91,13 +92,44 @@ struct Former : Input {
   const std::byte* end;  // of the value, or beyond it
 };
 
-// Containers nested deeper than this are reached through references, not read in one piece.
-inline constexpr unsigned k_max_decoded_depth = 256;
+// A value may nest to any depth, so a codec of a container continues on a new stack when its own is
+// nearly used up. Shallow values are spared the check.
+bool is_stack_low();
+inline bool needs_new_stack(unsigned depth) {
+  constexpr unsigned k_max_unchecked_depth = 16;
+  return depth > k_max_unchecked_depth && is_stack_low();
+}
+
+// Keeps a T off the stack if it is large. hold<T>()->value is value-initialised, and
+// hold<T>(make)->value is the result of make(), which is neither copied nor moved.
+template <class T>
+struct Held {
+  Held() : value() {}
+  template <class Make>
+  explicit Held(const Make& make) : value(make()) {}
+  Held* operator->() { return this; }
+  T value;
+};
+template <class T, class... Make>
+auto hold(const Make&... make) {
+  constexpr std::size_t k_max_stack_bytes = 1024;
+  if constexpr (sizeof(Held<T>) <= k_max_stack_bytes) {
+    return Held<T>(make...);
+  } else {
+    return std::make_unique<Held<T>>(make...);
+  }
+}
+template <class Make>
+auto hold_result(const Make& make) {
+  return detail::hold<decltype(make())>(make);
+}
 
 // How a container stores its elements.
 enum class Layout : std::uint8_t { slotted, packed, small };
 
 void put_bytes(Output& out, const void* bytes, std::size_t size);
+// Stores each bool as 0 or 1. One that was never initialised may have any byte.
+void put_bools(Output& out, const bool* values, std::size_t count);
 // An unsigned number: `width` bytes, or a varint in a packed place.
 void put_number(Output& out, std::uint64_t value, std::size_t width);
 std::uint64_t take_varint(Input& in);
@@ -118,7 +150,7 @@ std::unexpected<Error> unlisted_enumerator(std::string_view enum_name, const std
 // Whether invalid values are encoded too, in order to find their paths.
 bool is_lenient(const Heap& heap);
 
-// For a decode() that fails for another reason than depth. Both return false. `value` is where the
+// For a decode() that fails. Both return false. `value` is where the
 // stored value of `size` bytes begins.
 bool refuse_stored(const Input& value, std::size_t size, Error error);
 bool refuse_equal_keys(const Input& in);
@@ -170,6 +202,8 @@ struct Descriptors {
                       std::uint32_t count);
   // A struct with one byte string, which is named after its length.
   Type fixed_bytes_of(std::size_t length);
+  // A std::uint8_t that open_evolving() does not widen.
+  static Type char_of();
   // A byte string that open_evolving() may take from a string.
   Type path_of();
   // An optional of a pointer to one `target`.
@@ -191,10 +225,11 @@ struct Descriptors {
 //   size                           the bytes of that encoding
 //   describe(Descriptors&)         the type's descriptor
 //   encode(out, value)
-//   decode(in, value)              false if the value nests too deeply, or after refuse_stored()
+//   decode(in, value)              false after a refusal; see decoding_error()
 // One that names T as `Merged` lets set() write only the differences:
 //   same(old, value)               whether the stored value has the bits of `value`; if so, it has
-//                                  passed it, and has made the references into it stale
+//                                  passed it, and has made the references into it stale. It may
+//                                  answer no when in doubt.
 //   merge(out, old, type, value)   as encode(), but passes the stored value, whose descriptor is
 //                                  `type`, and edits or frees the allocations that it owns
 template <class T>
@@ -298,6 +333,14 @@ Result<void> encode_erased(Output& out, const void* value) {
 template <class T>
 Encoder encoder_of(const T& value) {
   return {std::addressof(value), encode_erased<T>};
+}
+
+// These pass on exceptions, and fail if the system has no thread to give.
+Result<void> encode_on_new_stack(Output& out, Encoder value);
+bool decode_on_new_stack(Input& in, void* value, bool (*decode)(Input& in, void* value));
+template <class OwnCodec, class T>
+bool decode_erased(Input& in, void* value) {
+  return OwnCodec::decode(in, *static_cast<T*>(value));
 }
 
 // A merge that keeps nothing of the stored value but the ids of its allocations.

@@ -143,12 +143,15 @@ class RefBase {
  public:
   explicit RefBase(Location location) : location_(std::move(location)) {}
 
-  // A copy of the value. ErrorCode::limit if containers nest deeper than 256 levels in it.
+  // A copy of the value.
   Result<T> get() const {
-    VARVE_ASSIGN(Input in, input_at(location_));
-    T value{};
-    if (!Codec<T>::decode(in, value)) {
-      return decoding_error(*location_.heap);
+    Result<Input> in = input_at(location_);
+    // With a single return statement, this is built in the caller's object.
+    Result<T> value(std::in_place);
+    if (!in) {
+      value = std::unexpected(std::move(in).error());
+    } else if (!Codec<T>::decode(*in, *value)) {
+      value = decoding_error(*location_.heap);
     }
     return value;
   }
@@ -367,9 +370,14 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
     return bytes != nullptr;
   }
   Result<std::optional<V>> find(const K& key) const {
-    VARVE_ASSIGN(const std::byte* bytes,
-                 detail::find_entry(this->location(), detail::key_bytes(key)));
-    return value_at(bytes);
+    auto bytes = detail::find_entry(this->location(), detail::key_bytes(key));
+    Result<std::optional<V>> found(std::in_place);  // see get()
+    if (!bytes) {
+      found = std::unexpected(std::move(bytes).error());
+    } else if (!decode_at(*bytes, *found)) {
+      found = detail::decoding_error(*this->location().heap);
+    }
+    return found;
   }
   // As find() for each key. Faster in a large map, because the cache misses overlap.
   Result<std::vector<std::optional<V>>> find_all(std::span<const K> keys) const {
@@ -377,9 +385,7 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
     found.reserve(keys.size());
     std::array<std::span<const std::byte>, detail::k_keys_per_batch> batch;
     std::array<const std::byte*, detail::k_keys_per_batch> values{};
-    std::array<std::string,
-               detail::Tuple<K> || detail::is_rewritten_key<K> ? detail::k_keys_per_batch : 1>
-        buffers;
+    std::array<std::string, detail::is_buffered_key<K> ? detail::k_keys_per_batch : 1> buffers;
     while (!keys.empty()) {
       const std::size_t count = std::min(keys.size(), batch.size());
       for (std::size_t i = 0; i < count; ++i) {
@@ -387,7 +393,9 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
       }
       VARVE_TRY(detail::find_entries(this->location(), {batch.data(), count}, values.data()));
       for (std::size_t i = 0; i < count; ++i) {
-        VARVE_ASSIGN(found.emplace_back(), value_at(values[i]));
+        if (!decode_at(values[i], found.emplace_back())) {
+          return detail::decoding_error(*this->location().heap);
+        }
       }
       keys = keys.subspan(count);
     }
@@ -419,13 +427,9 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
   }
 
  private:
-  Result<std::optional<V>> value_at(const std::byte* bytes) const {
-    std::optional<V> value;
+  bool decode_at(const std::byte* bytes, std::optional<V>& value) const {
     detail::Input in{this->location().heap, bytes, false, 0};
-    if (bytes != nullptr && !detail::Codec<V>::decode(in, value.emplace())) {
-      return detail::decoding_error(*in.heap);
-    }
-    return value;
+    return bytes == nullptr || detail::Codec<V>::decode(in, value.emplace());
   }
 };
 

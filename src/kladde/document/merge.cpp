@@ -171,7 +171,7 @@ class ElementSides {
     return out_.packed ? offsets_[index] : index * size_;
   }
   Former former_at(std::size_t index) const {
-    return former_of(out_.heap, old_.subspan(offset_of(index)), out_.packed);
+    return former_of(out_.heap, old_.subspan(offset_of(index)), out_.packed, out_.depth);
   }
   Result<void> merge_pair(std::size_t old_index, std::size_t new_index) {
     Former old = former_at(old_index);
@@ -193,13 +193,6 @@ class ElementSides {
   std::vector<std::size_t> offsets_;  // of packed elements, and of their end
 };
 
-std::unexpected<Error> pointers_nest_too_deeply(const Heap& heap) {
-  return fail(ErrorCode::limit, word::limit,
-              "the value nests more than 256 pointers and containers, so get() could not read it; "
-              "store a long chain in a vector",
-              heap.path());
-}
-
 }  // namespace
 
 FormerContent take_former_content(Former& old, Layout layout) {
@@ -216,7 +209,8 @@ FormerContent take_former_content(Former& old, Layout layout) {
 const Type& type_at(const Heap& heap, std::uint32_t type) { return heap.table()[type]; }
 
 Former enter_content(Former& old, Layout layout) {
-  return former_of(*old.owner, take_former_content(old, layout).bytes, layout != Layout::slotted);
+  return former_of(*old.owner, take_former_content(old, layout).bytes, layout != Layout::slotted,
+                   old.depth + 1);
 }
 
 bool same_content(Former& old, Layout layout, std::span<const std::byte> content) {
@@ -259,20 +253,16 @@ Result<void> merge_elements(Output& out, Former& old, std::uint32_t type,
   }
   Patch patch(stored.bytes);
   ElementSides sides(inner, stored.bytes, shape.element, elements, patch);
-  // Each level compares what lies below it again, and needs more stack than encoding does.
-  VARVE_TRY(out.depth < k_max_decoded_depth
-                ? Alignment(sides).run()
-                : sides.replace({0, sides.old_count(), 0, elements.count}));
+  VARVE_TRY(merges_at(out.depth) ? Alignment(sides).run()
+                                 : sides.replace({0, sides.old_count(), 0, elements.count}));
   return patch.store_content(out, shape.layout, stored.id, encoded);
 }
 
 Result<void> put_target(Output& out, Encoder target) {
-  if (out.depth >= k_max_decoded_depth) {
-    return pointers_nest_too_deeply(out.heap);
-  }
   base::Bytes encoded;
   Output inner{out.heap, encoded, false, out.depth + 1};
-  VARVE_TRY(target.encode(inner, target.value));
+  VARVE_TRY(needs_new_stack(out.depth) ? encode_on_new_stack(inner, target)
+                                       : target.encode(inner, target.value));
   VARVE_ASSIGN(const Id id, out.heap.create(encoded));
   put_number(out, id, sizeof id);
   return {};
@@ -285,13 +275,19 @@ const std::byte* take_target(Input& in) {
 
 Result<void> merge_target(Output& out, Former& old, std::uint32_t type, Encoder target) {
   const FormerContent stored = take_former_content(old, Layout::slotted);
-  if (stored.id == 0 || out.depth >= k_max_decoded_depth) {
+  if (stored.id == 0) {
+    return put_target(out, target);
+  }
+  const std::uint32_t target_type = out.heap.table()[type].references.front();
+  if (!merges_at(out.depth)) {
+    out.heap.release(target_type, false, stored.bytes);
+    out.heap.free(stored.id);
     return put_target(out, target);
   }
   base::Bytes encoded;
   Output inner{out.heap, encoded, false, out.depth + 1};
-  Former former = former_of(out.heap, stored.bytes, false);
-  VARVE_TRY(target.merge(inner, former, out.heap.table()[type].references.front(), target.value));
+  Former former = former_of(out.heap, stored.bytes, false, inner.depth);
+  VARVE_TRY(target.merge(inner, former, target_type, target.value));
   put_number(out, stored.id, sizeof(Id));
   Patch patch(stored.bytes);
   patch.replace(0, stored.bytes.size(), 0, encoded.size());

@@ -12,6 +12,7 @@
 
 #include "base/assert.hpp"
 #include "base/text_coding.hpp"
+#include "kladde/document/new_stack.hpp"
 #include "kladde/document/patch.hpp"
 
 namespace varve::kladde::detail {
@@ -122,7 +123,7 @@ class EntryMerger {
 
   // Adds the batch to placed_.
   void find_slots(std::span<const Entries::Entry> batch) {
-    if (out_.depth > k_max_decoded_depth) {  // see merge_elements()
+    if (!merges_at(out_.depth - 1)) {
       placed_.resize(placed_.size() + batch.size());
       return;
     }
@@ -173,7 +174,7 @@ class EntryMerger {
       return put_slot(out_, entries_, entry);
     }
     const base::ByteSpan slot = old_slot(placed.slot);
-    Former stored = former_of(heap_, slot.subspan(1 + layout_.key_bytes), false);
+    Former stored = former_of(heap_, slot.subspan(1 + layout_.key_bytes), false, out_.depth);
     if (Former compared = stored; entries_.value.same(compared, entry.value)) {
       return {};
     }
@@ -268,6 +269,11 @@ class EntryMerger {
 }  // namespace
 
 Result<void> put_entries(Output& out, Entries& entries) {
+  if (needs_new_stack(out.depth)) {
+    Result<void> done;
+    VARVE_TRY(run_on_new_stack([&] { done = put_entries(out, entries); }));
+    return done;
+  }
   VARVE_TRY(check_collisions(out.heap, entries));
   sort_entries(entries);
   base::Bytes content;
@@ -285,6 +291,12 @@ Result<void> merge_entries(Output& out, Former& old, std::uint32_t type, Entries
   }
   const FormerContent stored = take_former_content(old, Layout::slotted);
   return EntryMerger(out, stored, out.heap.slots_of(type), entries).run(out);
+}
+
+void append_bools(std::string& buffer, std::span<const std::byte> bools) {
+  for (const std::byte value : bools) {
+    buffer.push_back(value != std::byte{0} ? 1 : 0);
+  }
 }
 
 Bytes path_key(std::string_view path) {

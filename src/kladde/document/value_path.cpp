@@ -6,6 +6,7 @@
 
 #include "base/text_coding.hpp"
 #include "kladde/codec/layout.hpp"
+#include "kladde/document/new_stack.hpp"
 #include "kladde/document/types/type_shape.hpp"
 
 namespace varve::kladde::detail {
@@ -30,7 +31,7 @@ class PathSearch {
   // `bytes` begin the allocation `id`. Nullopt if the search has found nothing.
   std::optional<std::string> run(Id id, base::ByteSpan bytes, std::uint32_t type) {
     Cursor cursor{{&heap_, bytes.data(), !heap_.is_fixed(type), 0}, id, bytes};
-    if (!visit(type, cursor)) {
+    if (!visit(type, cursor) || is_cut_short_) {
       return std::nullopt;
     }
     std::string path;
@@ -119,6 +120,12 @@ class PathSearch {
   }
 
   bool visit_container(std::uint32_t index, Cursor& in) {
+    if (needs_new_stack(in.depth)) {
+      bool found = false;
+      is_cut_short_ =
+          !run_on_new_stack([&] { found = visit_container(index, in); }) || is_cut_short_;
+      return found || is_cut_short_;
+    }
     const TypeShape shape = shape_in(heap_.table(), index);
     Cursor inner = in;
     inner.packed = shape.layout != Layout::slotted;
@@ -132,7 +139,8 @@ class PathSearch {
       return !base::is_utf8(base::as_text(content));
     }
     inner.at = content.data();
-    if (++inner.depth > k_max_decoded_depth || !leads_there_[shape.element]) {
+    ++inner.depth;
+    if (!leads_there_[shape.element]) {
       return false;
     }
     for (std::size_t i = 0; inner.at != content.data() + content.size(); ++i) {
@@ -174,6 +182,7 @@ class PathSearch {
   const RefusedValue* sought_ = nullptr;
   const std::byte* address_ = nullptr;
   std::size_t size_ = 0;
+  bool is_cut_short_ = false;       // for lack of a stack
   std::vector<bool> leads_there_;   // by type: whether a value of it can contain what is sought
   std::vector<std::string> steps_;  // innermost first
 };
@@ -221,8 +230,8 @@ std::unexpected<Error> decoding_error(const Heap& heap) {
   if (auto refusal = std::exchange(heap.decoding_refusal, std::nullopt)) {
     return std::unexpected(*std::move(refusal));
   }
-  return fail(ErrorCode::limit, word::limit,
-              "the value nests more than 256 containers; read it in parts");
+  return fail(ErrorCode::invalid_argument, word::value, "a codec has refused the stored value",
+              heap.path());
 }
 
 std::unexpected<Error> with_value_path(Error error, const Heap& heap, const RefusedValue& value) {

@@ -90,6 +90,12 @@ void put_bytes(Output& out, const void* bytes, std::size_t size) {
   out.bytes.insert(out.bytes.end(), first, first + size);
 }
 
+void put_bools(Output& out, const bool* values, std::size_t count) {
+  for (const std::byte value : std::as_bytes(std::span(values, count))) {
+    out.bytes.push_back(value != std::byte{0} ? std::byte{1} : std::byte{0});
+  }
+}
+
 void put_number(Output& out, std::uint64_t value, std::size_t width) {
   if (out.packed) {
     base::ByteWriter(out.bytes).varint(value);
@@ -133,7 +139,7 @@ std::span<const std::byte> take_content(Input& in, Layout layout) {
     }
   }
   const auto id = static_cast<Id>(take_number(in, sizeof(Id)));
-  return in.heap->bytes(id);
+  return in.heap->images().bytes(id);
 }
 
 void move_error(Result<void>& from, Result<void>& to) { to = std::move(from); }

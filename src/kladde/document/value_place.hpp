@@ -58,8 +58,14 @@ bool can_contain(const TypeTable& table, std::uint32_t outer, std::uint32_t inne
 // Fails unless the text is UTF-8.
 Result<void> check_text(const Heap& heap, std::string_view text);
 
-inline Former former_of(Heap& heap, base::ByteSpan bytes, bool packed) {
-  return {{&heap, bytes.data(), packed, 0}, &heap, bytes.data() + bytes.size()};
+inline Former former_of(Heap& heap, base::ByteSpan bytes, bool packed, unsigned depth = 0) {
+  return {{&heap, bytes.data(), packed, depth}, &heap, bytes.data() + bytes.size()};
+}
+// Whether set() looks for differences inside a container at this depth, instead of replacing all
+// that it has. Each level compares what lies below it again, and cannot change to a new stack.
+inline bool merges_at(unsigned depth) {
+  constexpr unsigned k_max_merged_depth = 256;
+  return depth < k_max_merged_depth && !needs_new_stack(depth);
 }
 struct FormerContent {
   Id id = 0;  // 0 if the container is empty or stored in place

@@ -9,18 +9,6 @@
 
 namespace varve::kladde::detail {
 
-namespace {
-
-bool are_bools(base::ByteSpan bytes, std::size_t first, std::size_t stride) {
-  std::byte seen{};
-  for (std::size_t at = first; at < bytes.size(); at += stride) {
-    seen |= bytes[at];
-  }
-  return seen <= std::byte{1};
-}
-
-}  // namespace
-
 ValueScanner::ValueScanner(const TypeTable& table)
     : table_(table), reader_(table), shapes_(table.size()) {
   for (std::uint32_t index = 0; index < table.size(); ++index) {
@@ -53,9 +41,6 @@ const ValueScanner::Shape& ValueScanner::flatten(std::uint32_t type) {
     for (const TypeField& field : described.fields) {
       const Shape& part = flatten(field.type);
       shape.is_flat = shape.is_flat && part.is_flat;
-      for (const std::size_t flag : part.bools) {
-        shape.bools.push_back(offset + flag);
-      }
       for (const PointerField& pointer : part.pointers) {
         shape.pointers.push_back({offset + pointer.offset, pointer.target_type});
       }
@@ -72,8 +57,6 @@ const ValueScanner::Shape& ValueScanner::flatten(std::uint32_t type) {
     shape.pointers.push_back({0, described.references.front()});
   } else if (described.kind != TypeKind::primitive || described.primitive == Primitive::character) {
     shape.is_flat = false;
-  } else if (described.primitive == Primitive::boolean) {
-    shape.bools.push_back(0);
   }
   return shape;
 }
@@ -108,11 +91,6 @@ bool ValueScanner::scan_enum(std::uint32_t type, const std::byte* value,
 
 bool ValueScanner::scan_flat(const Shape& shape, const std::byte* value,
                              std::vector<PointerUse>& found) const {
-  for (const std::size_t offset : shape.bools) {
-    if (base::u8(value[offset]) > 1) {
-      return false;
-    }
-  }
   for (const PointerField& field : shape.pointers) {
     if (const Id target = base::u32le(value + field.offset); target != 0) {
       found.push_back({target, field.target_type});
@@ -139,8 +117,8 @@ bool ValueScanner::scan(std::uint32_t type, bool packed, base::ByteSpan bytes,
     const Shape& element = shapes_[table_[type].references.front()];
     if (element.is_flat && element.size > 0) {
       bool valid = bytes.size() % element.size == 0;
-      if (element.pointers.empty() && element.enums.empty() && element.bools.size() <= 1) {
-        return valid && (element.bools.empty() || are_bools(bytes, element.bools[0], element.size));
+      if (element.pointers.empty() && element.enums.empty()) {
+        return valid;
       }
       for (std::size_t at = 0; valid && at < bytes.size(); at += element.size) {
         const bool dead = shape.slot_bytes != 0 && bytes[at] == std::byte{0};

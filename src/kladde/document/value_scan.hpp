@@ -39,9 +39,8 @@ class ValueScanner {
     bool is_known = false;
     bool owns = false;
     bool is_text = false;
-    bool is_flat = false;  // then the size and the three lists describe its slotted encoding
+    bool is_flat = false;  // then the size and the two lists describe its slotted encoding
     std::size_t size = 0;
-    std::vector<std::size_t> bools;
     std::vector<PointerField> pointers;
     std::vector<EnumField> enums;
     std::size_t slot_bytes = 0;

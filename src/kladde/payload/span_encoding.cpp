@@ -178,6 +178,9 @@ class SpanValueEncoder {
     if (kind == Primitive::character) {
       return character(encoding, in);
     }
+    if (kind == Primitive::boolean) {
+      return out_.varint(take_unsigned(in, Encoding::slotted, 1) != 0 ? 1 : 0);
+    }
     if (width == 1 || kind == Primitive::f32 || kind == Primitive::f64) {
       return out_.bytes(take_bytes(in, width));
     }

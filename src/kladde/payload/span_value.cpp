@@ -269,6 +269,8 @@ class SpanValueReader {
   }
 
   Json primitive(SpanTag tag, const Selection& at) {
+    require(static_cast<Primitive>(tag) != Primitive::boolean || cursor_.peek_u8().value_or(0) <= 1,
+            "a number or character is invalid");
     auto json = read_primitive(static_cast<Primitive>(tag),
                                at.fixed ? Encoding::slotted : Encoding::packed, cursor_);
     require(json && (json->as_text() == nullptr || base::is_utf8(*json->as_text())),

@@ -338,10 +338,7 @@ class Reading {
         json = float_json(std::bit_cast<double>(raw));
         return true;
       case Primitive::boolean:
-        if (raw > 1) {
-          return fault("a bool must be 0 or 1");
-        }
-        json = Json(raw == 1);
+        json = Json(raw != 0);  // earlier releases stored an uninitialised bool as it was
         return true;
       default:
         return put_integer(raw, 8, json);

@@ -260,7 +260,7 @@ struct Links {
 };
 
 TEST_F(DocumentMatching, AValueIsConvertedAtAnyDepth) {
-  constexpr short k_depth = 3 * detail::k_max_decoded_depth;
+  constexpr short k_depth = 768;
   {
     auto document = must(Document<Links<short>>::create(files_, k_path));
     auto link = document.root();
@@ -398,17 +398,20 @@ TEST_F(DocumentMatching, AFileThatHasLostItsTypesOpensOnlyIfItsVersionIsCertain)
   EXPECT_EQ(price_as_read(times_100<Cents, Cents>()), 4200);
 }
 
-TEST_F(DocumentMatching, ALostHeaderIsStillReportedAfterAConversion) {
+TEST_F(DocumentMatching, AHeaderThatLooksTornIsStillReportedAfterAConversion) {
   using Words = std::vector<std::string>;
   for (int run = 0; run < 2; ++run) {
     auto document = must(Document<Priced<Words>>::open_evolving(files_, k_path));
-    must(document.root().field(&Priced<Words>::price).push_back(std::string(9000, 'x')));
+    Words words(20, std::string(40, static_cast<char>('a' + run)));  // these lengthen the header
+    words.emplace_back(9000, static_cast<char>('a' + run));
+    must(document.root().set({words}));
     must(document.close());
   }
-  const std::uint64_t epoch =
-      must(Store::open(files_, k_path, {.read_only = true}))->status().epoch;
+  const World world = must(open_strictly(files_, k_path)).world;
+  const PageNumber folded = world.slots.slot[1 - world.slot].header.journal_pointer;
   base::Bytes damaged = must(files_.get(k_path));
-  std::fill_n(damaged.data() + epoch % 2 * k_page_bytes, k_page_bytes, std::byte{0});
+  std::fill_n(&damaged.at(folded * k_page_bytes), k_page_bytes, std::byte{0});  // as if cut off
+  std::fill_n(&damaged[world.slot * k_page_bytes + 512], k_page_bytes - 512, std::byte{0});
   const auto versions = Migrations<Priced<Words>>().then<Noted<Words>>(
       [](Priced<Words> old) { return Noted<Words>{std::move(old.price)}; });
   using New = Document<Noted<Words>>;

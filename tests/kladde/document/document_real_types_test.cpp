@@ -262,18 +262,6 @@ TEST_F(RealTypes, ALoadThatFailsNamesTheValue) {
   EXPECT_EQ(document.root().for_each([](const Port&) {}).error().reason, "port");
 }
 
-TEST_F(RealTypes, AChainThatGetCouldNotReadIsRefused) {
-  auto document = must(Document<Link>::create(files, k_path));
-  Link chain;
-  for (unsigned length = 0; length < detail::k_max_decoded_depth; ++length) {
-    chain = {"", std::make_unique<Link>(std::move(chain))};
-  }
-  must(document.root().set(chain));
-  chain = {"", std::make_unique<Link>(std::move(chain))};
-  EXPECT_EQ(document.root().set(chain).error().code, ErrorCode::limit);
-  EXPECT_TRUE(must(document.root().get()) == *chain.next);
-}
-
 TEST_F(RealTypes, ASalvageOfAnyPageOpensWithTheOtherValues) {
   using Consoles = std::vector<Console>;
   Consoles all(150);

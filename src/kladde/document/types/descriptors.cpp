@@ -28,6 +28,11 @@ TypeTable Descriptors::finish() && {
   for (const auto& [variant, alternatives] : spellings) {
     add_alternative_names(table, variant, alternatives);
   }
+  for (std::uint32_t index = 0; index < table.size(); ++index) {
+    if (table[index].library == k_char_note) {
+      add(struct_of(char_mark_of(index), "", {}));
+    }
+  }
   return std::move(table);
 }
 
@@ -90,6 +95,12 @@ Type Descriptors::fixed_bytes_of(std::size_t length) {
   const std::uint32_t bytes = add(container_of(index_of<std::uint8_t>(), Layout::slotted));
   const std::string digits = std::to_string(length);
   return struct_of("FixedBytes<" + digits + ">", "bytes_" + digits, {&bytes, 1});
+}
+
+Type Descriptors::char_of() {
+  Type type;
+  type.library = k_char_note;
+  return type;
 }
 
 Type Descriptors::path_of() {

@@ -17,6 +17,7 @@
 #include "kladde/document/earlier_file.hpp"
 #include "kladde/document/heap.hpp"
 #include "kladde/document/types/alternative_names.hpp"
+#include "kladde/document/types/type_shape.hpp"
 #include "kladde/document/types/value_conversion.hpp"
 #include "kladde/document/types/versions.hpp"
 
@@ -27,7 +28,7 @@ namespace {
 // What opening a file takes.
 struct EvolutionPlan {
   std::size_t position = 0;        // in the history
-  bool is_marked = false;          // the file has a version, and the alternatives' current names
+  bool is_marked = false;          // the file has a version, and its other marks are current
   std::optional<TypeMatch> match;  // unless the file has the layout at that position
 };
 
@@ -125,7 +126,9 @@ Result<EvolutionPlan> plan_evolution(Store& store, const History& history,
   VARVE_ASSIGN(const std::size_t position, version ? position_of_version(history, *version, path)
                                                    : position_by_types(history, *stored, path));
   const TypeTable& declared = history.types[position].table;
-  const bool is_marked = version && alternative_names_in(*stored) == alternative_names_in(declared);
+  const bool is_marked = version &&
+                         alternative_names_in(*stored) == alternative_names_in(declared) &&
+                         char_marks_in(*stored) == char_marks_in(declared);
   if (found == type_fingerprint(declared) && !has_moved_namesakes(*stored, declared)) {
     return EvolutionPlan{position, is_marked, std::nullopt};
   }

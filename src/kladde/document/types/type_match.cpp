@@ -266,6 +266,14 @@ class TypeMatcher {
       const bool numbers = is_number(from) && is_number(to);
       return refuse_type(pair, numbers ? ", which cannot represent every such value" : "");
     }
+    if (from != to && std::ranges::contains(char_marks_in(stored_), char_mark_of(pair.stored))) {
+      return refuse(
+          "",
+          base::format(
+              "is a char in the file, whose sign depends on the platform, but {} in the program",
+              in_words(declared_, pair.declared)),
+          "keep its type");
+    }
     if (from != to) {
       note_change("", both_types(pair));
     }

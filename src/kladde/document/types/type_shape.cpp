@@ -31,6 +31,8 @@ constexpr std::array<NumberRange, 12> k_number_ranges{{{"u8", 8, false, false},
                                                        {"bool", 0, false, false},
                                                        {"char", 0, false, false}}};
 
+constexpr std::string_view k_char_mark = "varve:char,";
+
 const NumberRange& range_of(Primitive primitive) {
   return k_number_ranges[static_cast<std::size_t>(primitive)];
 }
@@ -107,6 +109,20 @@ TypeShape shape_in(const TypeTable& table, std::uint32_t index) {
     default:
       return container_shape(table, index);
   }
+}
+
+std::string char_mark_of(std::uint32_t index) { return base::format("{}{}", k_char_mark, index); }
+
+bool is_char_mark(const Type& type) { return type.name.starts_with(k_char_mark); }
+
+std::vector<std::string_view> char_marks_in(const TypeTable& table) {
+  std::vector<std::string_view> marks;
+  for (const Type& type : table) {
+    if (is_char_mark(type)) {
+      marks.emplace_back(type.name);
+    }
+  }
+  return marks;
 }
 
 std::optional<std::size_t> fixed_length_of(const TypeTable& table, std::uint32_t index) {

@@ -47,6 +47,12 @@ TypeShape shape_in(const TypeTable& table, std::uint32_t index);
 // The `library` of a path's descriptor in a program. No file has it, because only an opaque type
 // stores that member.
 inline constexpr std::string_view k_path_note = "path";
+// The same for a char. A file has a mark for it instead, which the fingerprint does not cover.
+inline constexpr std::string_view k_char_note = "char";
+std::string char_mark_of(std::uint32_t index);
+bool is_char_mark(const Type& type);
+// The names of all those marks.
+std::vector<std::string_view> char_marks_in(const TypeTable& table);
 // Of a FixedBytes; nullopt for any other type.
 std::optional<std::size_t> fixed_length_of(const TypeTable& table, std::uint32_t index);
 

@@ -7,6 +7,7 @@
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
 #include "kladde/document/types/alternative_names.hpp"
+#include "kladde/document/types/type_shape.hpp"
 
 namespace varve::kladde::detail {
 
@@ -15,7 +16,9 @@ namespace {
 constexpr std::string_view k_version_mark = "varve.version.";
 
 bool has_names_of(const TypeTable& stored, TypeTable table) {
-  std::erase_if(table, is_names_mark);  // earlier releases wrote none
+  // Earlier releases wrote none of these.
+  std::erase_if(table, is_names_mark);
+  std::erase_if(table, is_char_mark);
   return std::ranges::mismatch(stored, table, {}, &Type::name, &Type::name).in2 == table.end();
 }
 

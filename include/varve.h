@@ -133,7 +133,7 @@ typedef struct varve_scan_options {
   uint64_t limit;                /* rows at most; 0: all */
   int reverse;                   /* the log, newest first */
   int strict;                    /* stop at the first fault */
-  int partial;                   /* state: fold what can be read of a log that is refused */
+  int partial;                   /* use the intact rows; else damage or an open gap is an error */
   uint64_t seq_from;             /* inclusive; 0: from the start */
   uint64_t seq_to;               /* inclusive; 0: to the end */
   int64_t since_us;              /* inclusive, microseconds since 1970; 0: from the start */
@@ -237,8 +237,9 @@ varve_code varve_get(varve_store* store, const char* key, const varve_get_option
                      varve_finding_fn finding, void* user, char** json, char** bytes,
                      size_t* length, varve_error** error);
 
-/* Gives every row that the options ask for to `record`, and damage on the way to `finding` (NULL:
- * only counted in the verdict). `summary` may be NULL. Since 0.1. */
+/* Gives every row that the options ask for to `record`, and findings on the way to `finding`, which
+ * may be NULL. Damage ends the scan with VARVE_DAMAGED unless `partial` is set, and so does an open
+ * gap of an archive unless the setting "allow-gap" is given. `summary` may be NULL. Since 0.1. */
 varve_code varve_scan(varve_store* store, const varve_scan_options* options, varve_record_fn record,
                       varve_finding_fn finding, void* user, varve_scan_summary* summary,
                       varve_error** error);

@@ -285,13 +285,13 @@ if(TARGET varve_tool AND VARVE_BUILD_PYTHON)
                    $<TARGET_FILE:varve_tool>)
   set_tests_properties(python.tables PROPERTIES
     ENVIRONMENT "PYTHONPATH=${package};VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
-  foreach(name commands queries options strict)
+  foreach(name commands complete queries options strict)
     add_test(NAME python.${name}
              COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/python/test_${name}.py")
     set_tests_properties(python.${name} PROPERTIES
       ENVIRONMENT "PYTHONPATH=${package};VARVE=$<TARGET_FILE:varve_tool>")
   endforeach()
-  set_property(TEST python.options APPEND PROPERTY
+  set_property(TEST python.complete python.options APPEND PROPERTY
     ENVIRONMENT "VARVE_PRINT_SCAN=$<TARGET_FILE:capi_print_scan>")
   foreach(name process scans jobs follow)
     add_test(NAME python.${name}

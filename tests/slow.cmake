@@ -15,7 +15,7 @@ string(JOIN "|" varve_slow_tests
   "ArenaCompaction(Live|Memory|.AChain)" "JssNextWriter" "ShowsAsCurrent" "RecordMonth"
   "RandomFill" "RemoteEconomy" "UnknownEntries/arena" "PushdownNever" "ArenaOutbox.EveryCrash"
   "PlainLogCrashes" "^compile_fail.strict_host" "^install" "^jss.references"
-  "^python.(engines|scratch)" "^queue.restarts" "^queue.discards" "^repair.(busy|cloned)_backup"
+  "^python.(complete|engines|scratch)" "^queue.restarts" "^queue.discards" "^repair.(busy|cloned)_backup"
   "^feed.deployment" "ARunThatIsOvertakenNever" "UnprovenPages" "LargeRecords.Survive")
 
 # Of those, the ones that take 20 seconds or more at their default size. They start before the rest.

@@ -30,10 +30,12 @@ constexpr const char* k_since = "since_us";               // inclusive, microsec
 constexpr const char* k_until = "until_us";               // exclusive
 constexpr const char* k_filters = "filters";              // ['did=...', 'collection=...']
 constexpr const char* k_skip_damage = "skip_damage";      // else damage ends the query
+constexpr const char* k_allow_gap = "allow_gap";          // else an open gap ends it
 constexpr const char* k_strict = "strict";                // as `varve sql --strict`
 constexpr const char* k_lexicon = "lexicon";              // a file that defines further tables
 constexpr const char* k_extra_columns = "extra_columns";  // 'mentions, record'
 constexpr const char* k_active_only = "active_only";
+constexpr const char* k_include_hidden = "include_hidden";
 
 // A value of a parameter, given back when it goes.
 class Value {
@@ -100,7 +102,7 @@ Result<std::optional<std::int64_t>> time_parameter(DuckdbHandle info, const char
   // An extension cannot warn, so an ambiguous time is an error.
   if (!time || !time->warning.empty()) {
     return refuse(std::string(name) + ": " +
-                  std::string(time ? time->warning : base::k_time_forms));
+                  (time ? time->warning : base::time_refusal(value.text())));
   }
   return time->microseconds;
 }
@@ -212,20 +214,30 @@ Result<query::DuckdbTable> bind_table(DuckdbHandle info, std::string name) {
   }
   source.request.partial = skip_damage;
   source.request.strict = strict;
+  source.option_names = {"skip_damage := true", "allow_gap := true"};
+  if (integer(info, k_allow_gap).value_or(0) != 0) {
+    source.request.options[model::k_allow_gap_option] = "1";
+  }
   if (const Value lexicon(duckdb().bind_get_named_parameter(info, k_lexicon)); lexicon.given()) {
     source.open.options[k_lexicon] = lexicon.text();
   }
   const std::string extra = Value(duckdb().bind_get_named_parameter(info, k_extra_columns)).text();
-  const bool active_only = integer(info, k_active_only).value_or(0) != 0;
-  if (active_only) {
-    source.request.options[model::k_active_only_option] = "1";
+  const char* hiding = nullptr;  // the parameter that chooses it
+  for (const auto& [parameter, option] :
+       {std::pair(k_active_only, model::k_active_only_option),
+        std::pair(k_include_hidden, model::k_include_hidden_option)}) {
+    if (integer(info, parameter).value_or(0) != 0) {
+      source.request.options[option] = "1";
+      hiding = parameter;
+    }
   }
   VARVE_ASSIGN(const query::NamedTable named,
                query::find_table(query::with_extra_columns(source, extra), name));
-  if (active_only && ((named.kind != TableKind::log && named.kind != TableKind::state) ||
-                      std::ranges::count(source.format->options(), model::k_active_only_option,
-                                         &OptionSpec::name) == 0)) {
-    return refuse("active_only does not apply to this table");
+  if (hiding != nullptr &&
+      ((named.kind != TableKind::log && named.kind != TableKind::state) ||
+       std::ranges::count(source.format->options(), model::k_active_only_option,
+                          &OptionSpec::name) == 0)) {
+    return refuse(std::string(hiding) + " does not apply to this table");
   }
   query::DuckdbTable table;
   table.open = [from = named.source] { return StoreTables::open(from); };
@@ -265,7 +277,8 @@ bool register_table(DuckdbHandle connection, const std::string& table) {
     for (const char* parameter : {"since", "until", k_lexicon, k_extra_columns}) {
       add_parameter(function, parameter, output::k_duckdb_text);
     }
-    for (const char* parameter : {k_skip_damage, k_strict, k_active_only}) {
+    for (const char* parameter :
+         {k_skip_damage, k_allow_gap, k_strict, k_active_only, k_include_hidden}) {
       add_parameter(function, parameter, output::k_duckdb_boolean);
     }
     duckdb().table_function_add_named_parameter(function, k_filters, texts);

@@ -35,7 +35,8 @@ void refuse_keyword(const Format& format, const char* kind, const std::string& n
 
 // varve.Error(text) with what the error knows as attributes.
 void raise(const py::object& type, const Error& error) {
-  py::object raised = type(store::text_with_advice(error));
+  py::object raised =
+      type(store::text_with_advice(store::with_option_names(error, k_option_names)));
   raised.attr("code") = std::string(to_text(error.code));
   raised.attr("exit_code") = exit_code(error);
   raised.attr("path") = py::reinterpret_steal<py::object>(PyUnicode_DecodeFSDefaultAndSize(
@@ -215,7 +216,7 @@ PYBIND11_MODULE(_varve, module) {
   module.def("parse_time", [](const std::string& text) {
     const auto time = varve::base::parse_typed_time(text, varve::io::system_environment().now_us());
     if (!time) {
-      throw py::value_error("'" + text + "': " + std::string(varve::base::k_time_forms));
+      throw py::value_error("'" + text + "': " + varve::base::time_refusal(text));
     }
     return py::make_tuple(time->microseconds, time->warning);
   });

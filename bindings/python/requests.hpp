@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "bindings/python/interpreter.hpp"
+#include "store/complete_scan.hpp"
 #include "store/open.hpp"
 #include "varve/salvage.hpp"
 #include "varve/store.hpp"
@@ -22,6 +23,8 @@
 namespace varve::python {
 
 namespace py = pybind11;
+
+inline constexpr store::OptionNames k_option_names{"partial=True", "allow_gap=True"};
 
 // Carries an Error to the translator that makes varve.Error of it. The interpreter's lock may be
 // away where it is thrown.
@@ -57,7 +60,7 @@ struct ScanArguments {
   std::optional<std::int64_t> since_us, until_us;
   std::optional<std::uint64_t> limit;
   bool reverse = false, partial = false;
-  bool strict = false;        // damage raises an exception instead of a warning
+  bool strict = false;        // damage raises an exception even if the scan is partial
   bool dictionaries = false;  // in Arrow, for repeated text
   bool schema_only = false;   // no rows are wanted
   unsigned threads = 0;

@@ -12,6 +12,7 @@ SQLITE_EXTENSION_INIT1
 #include <vector>
 
 #include "model/extra_columns.hpp"
+#include "model/table_options.hpp"
 #include "model/uri_option.hpp"
 #include "query/module/sqlite_functions.hpp"
 #include "query/module/table_cursor.hpp"
@@ -24,13 +25,14 @@ namespace varve::query {
 namespace {
 
 // What the third argument asks for.
-enum class Mode : std::uint8_t { ordinary, skip_damage, strict };
+enum class Mode : std::uint8_t { ordinary, skip_damage, allow_gap, strict };
 
 // What stands in the brackets of `using varve(...)`.
 struct Arguments {
   std::string path;
   std::string table = "log";
   Mode mode = Mode::ordinary;
+  bool includes_hidden = false;
 };
 
 // An argument as SQLite hands it over: its text, often with quotes around it.
@@ -57,8 +59,12 @@ std::unexpected<Error> refuse(std::string message) {
 // The first three are the module, the database and the table being made.
 Result<Arguments> read_arguments(int count, const char* const* texts) {
   Arguments out;
+  out.includes_hidden = count > 5 && unquoted(texts[count - 1]) == "include hidden";
+  count -= out.includes_hidden ? 1 : 0;
   if (count < 4 || count > 6) {
-    return refuse("usage: using varve('PATH' [, 'TABLE' [, 'skip damage' | 'strict']])");
+    return refuse(
+        "usage: using varve('PATH' [, 'TABLE' [, 'skip damage' | 'allow gap' | 'strict'] "
+        "[, 'include hidden']])");
   }
   out.path = unquoted(texts[3]);
   if (count > 4) {
@@ -66,10 +72,14 @@ Result<Arguments> read_arguments(int count, const char* const* texts) {
   }
   if (count > 5) {
     const std::string mode = unquoted(texts[5]);
-    if (mode != "skip damage" && mode != "strict") {
-      return refuse("the third argument can only be 'skip damage' or 'strict'");
+    if (mode != "skip damage" && mode != "allow gap" && mode != "strict") {
+      return refuse(
+          "the third argument can only be 'skip damage', 'allow gap', 'strict' or "
+          "'include hidden'");
     }
-    out.mode = mode == "strict" ? Mode::strict : Mode::skip_damage;
+    out.mode = mode == "strict"      ? Mode::strict
+               : mode == "allow gap" ? Mode::allow_gap
+                                     : Mode::skip_damage;
   }
   return out;
 }
@@ -128,6 +138,14 @@ Result<std::unique_ptr<OpenedTable>> open_table(sqlite3* connection, int count,
   source.live = true;  // a connection may last for days
   source.request.partial = arguments.mode == Mode::skip_damage;
   source.request.strict = arguments.mode == Mode::strict;
+  source.option_names = {"the table's third argument 'skip damage'",
+                         "the table's third argument 'allow gap'"};
+  if (arguments.mode == Mode::allow_gap) {
+    source.request.options[model::k_allow_gap_option] = "1";
+  }
+  if (arguments.includes_hidden) {
+    source.request.options[model::k_include_hidden_option] = "1";
+  }
   // 'posts with cid'. Unless it is asked for, a newer column could make a statement ambiguous.
   const std::string name = arguments.table.substr(0, arguments.table.find(" with "));
   const std::string extra =

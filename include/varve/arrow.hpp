@@ -21,6 +21,7 @@ namespace varve {
 // in any order. `view` serves no other call while the stream lives. Findings come within get_next,
 // on the thread that calls it, each before the rows behind it; those of what nobody reads do not
 // come. A scan that fails gives its rows so far, then EIO and its error as get_last_error().
+// It also fails at damage and at an open gap, unless `request.partial` is set.
 // `request.mapper` is not called. Fails if the request names an unknown column; `out` is untouched
 // then.
 Result<void> export_arrow_stream(std::shared_ptr<StoreView> view, ScanRequest request,

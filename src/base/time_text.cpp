@@ -338,8 +338,8 @@ std::string likelier_meaning(std::int64_t number) {
     return number / per_second >= 946'684'800 && number / per_second < 4'102'444'800;  // 2000..2099
   };
   const std::string digits = std::to_string(number);
-  if (within_century(1)) return "for seconds, write " + digits + 's';
-  if (within_century(1000)) return "for milliseconds, write " + digits + "ms";
+  if (within_century(1)) return "for seconds, write " + digits + "s or " + digits + "000000";
+  if (within_century(1000)) return "for milliseconds, write " + digits + "ms or " + digits + "000";
   if (within_century(1'000'000'000)) return "for nanoseconds, write " + digits + "ns";
   if (number >= 2020 && number < 2050) return "for the year, write " + digits + "-01-01";
   if (digits.starts_with("20") && (digits.size() == 8 || digits.size() == 14)) {
@@ -372,7 +372,7 @@ std::optional<CalendarTime> parse_calendar_time(std::string_view text) {
 std::optional<TypedTime> parse_typed_time(std::string_view text, std::int64_t now_us) {
   const std::string lower = trimmed_lower_case(text);
   if (const auto number = whole_number<std::int64_t>(lower)) {
-    return doubted(*number, "microseconds since 1970", likelier_meaning(*number));
+    return likelier_meaning(*number).empty() ? std::optional(TypedTime{*number, {}}) : std::nullopt;
   }
   TimeScanner scanner(lower);
   scanner.typed_at_us = now_us;
@@ -390,6 +390,16 @@ std::optional<TypedTime> parse_typed_time(std::string_view text, std::int64_t no
                    like_an_age ? "for an age, write '" + lower + " ago'" : "");
   }
   return std::nullopt;
+}
+
+std::string time_refusal(std::string_view text) {
+  if (const auto number = whole_number<std::int64_t>(trimmed_lower_case(text))) {
+    std::string refusal = "a bare number counts microseconds since 1970, so this would be ";
+    append_rfc3339(refusal, *number);
+    return refusal + "; " + likelier_meaning(*number);
+  }
+  return "not a time; use 2026-07-04T12:00Z, 2026-07-04, '1h ago', yesterday, @SECONDS, or "
+         "microseconds since 1970";
 }
 
 }  // namespace varve::base

@@ -33,11 +33,11 @@ struct TypedTime {
 //   1783166400000000   1783166400s   1783166400000ms   ...us   ...ns   @1783166400.5
 //   now   today   yesterday   tomorrow   yesterday 14:00Z   (days begin at midnight UTC)
 //   1h ago   2 days 3 hours ago   -90m   +1w   now-1h
+//
+// A bare number is refused if it looks like a year, a date, or a recent time in another unit.
 std::optional<TypedTime> parse_typed_time(std::string_view text, std::int64_t now_us);
 
 // What to tell someone whose text parse_typed_time() refused.
-inline constexpr std::string_view k_time_forms =
-    "not a time; use 2026-07-04T12:00Z, 2026-07-04, '1h ago', yesterday, @SECONDS, or "
-    "microseconds since 1970";
+std::string time_refusal(std::string_view text);
 
 }  // namespace varve::base

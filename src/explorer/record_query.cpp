@@ -69,7 +69,7 @@ Result<std::optional<std::int64_t>> time_parameter(const HttpRequest& request,
   const auto time = base::parse_typed_time(
       text, now ? static_cast<std::int64_t>(*now) : io::system_environment().now_us());
   if (!time) {
-    return bad_parameter(name, std::string(base::k_time_forms));
+    return bad_parameter(name, base::time_refusal(text));
   }
   // The page labels its time fields as UTC, so a missing offset needs no warning.
   if (!time->warning.empty() && !text.contains(':')) {

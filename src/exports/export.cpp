@@ -9,6 +9,7 @@
 #include "exports/export_file.hpp"
 #include "model/descriptor.hpp"
 #include "model/snapshot.hpp"
+#include "model/table_options.hpp"
 
 namespace varve::exports {
 
@@ -61,12 +62,13 @@ void warn_of_unused_options(const ExportJob& job, const ScanRequest& request) {
   const std::pair<const char*, bool> options[] = {
       {"row-group", given.row_group && job.report.form != "parquet"},
       {"batch", given.batch && !in_batches},
-      {"allow-gap", given.allow_gap && !in_batches && !given.resume},
+      {"allow-gap",
+       given.allow_gap && !in_batches && !given.resume && !job.format.descriptor().log.sparse},
       {"url", !given.url.empty() && !loads},
       {"create", given.create && !loads},
       {"key", given.key && !loads},
       {"payload", given.payload && typed && job.report.form == "jsonl"},
-      {"partial", request.partial && of_log},
+      {"include-hidden", request.options.contains(model::k_include_hidden_option) && of_log},
       {"unordered", request.options.contains("unordered") && (of_log || typed)},
       {"lexicon", request.options.contains("lexicon") && !typed}};
   for (const auto& [name, unused] : options) {
@@ -101,17 +103,28 @@ Result<std::string> export_form(const ExportOptions& options) {
   if (options.apply_deletes && !options.partition_by) {
     return usage_error("--apply-deletes applies only with --partition-by");
   }
-  if ((options.spreadsheet || options.bom) && form != "csv") {
-    return usage_error(std::string(options.bom ? "--bom" : "--spreadsheet") +
-                       " applies only to --to csv");
+  for (const auto& [name, is_given] :
+       {std::pair("--bom", options.bom), std::pair("--spreadsheet", options.spreadsheet),
+        std::pair("--verbatim", options.verbatim)}) {
+    if (is_given && form != "csv") {
+      return usage_error(std::string(name) + " applies only to --to csv");
+    }
+  }
+  if (options.spreadsheet && options.verbatim) {
+    return usage_error("give either --spreadsheet or --verbatim, not both");
   }
   return form;
 }
 
 std::expected<ExportReport, output::OutputError> run_export(
-    const ExportSource& source, const ScanRequest& request, const ExportOptions& options,
+    const ExportSource& source, const ScanRequest& asked, const ExportOptions& given,
     output::ByteSink* stream, ExportObserver& observer, io::FileSystem& files,
     io::Environment& environment) {
+  // A later run may differ in this option, so it is no part of the request that identifies an
+  // export.
+  ScanRequest request = asked;
+  ExportOptions options = given;
+  options.allow_gap = request.options.erase(model::k_allow_gap_option) != 0 || given.allow_gap;
   ExportReport report;
   VARVE_ASSIGN(report.form, export_form(options));
   const ExportJob job{source.format, source.view,      source.path, request.face, options,

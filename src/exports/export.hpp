@@ -31,6 +31,7 @@ struct ExportOptions {
   RenderOptions render = {};
   // CSV.
   bool spreadsheet = false;
+  bool verbatim = false;
   bool bom = false;
   // Parquet.
   std::optional<std::uint64_t> row_group = {};
@@ -63,6 +64,7 @@ struct ExportReport {
   // In the file, or kept for the next run; added to the dataset; sent to the table.
   std::uint64_t rows = 0;
   std::uint64_t requests = 0;      // to ClickHouse
+  bool applied_deletes = false;    // by the option, or because the dataset has stored it
   std::uint64_t deleted_rows = 0;  // by `apply_deletes`
   std::uint64_t rewritten_files = 0;
   std::uint64_t hidden_rows = 0;  // of earlier runs, which `active-only` has moved
@@ -85,9 +87,9 @@ struct ExportSource {
 Result<std::string> export_form(const ExportOptions& options);
 
 // `stream` takes the bytes if the options name no output; it may be null otherwise. A file or a
-// rebuilt dataset appears complete or not at all.
+// rebuilt dataset appears complete or not at all. See store/complete_scan.hpp for damage and gaps.
 std::expected<ExportReport, output::OutputError> run_export(
-    const ExportSource& source, const ScanRequest& request, const ExportOptions& options,
+    const ExportSource& source, const ScanRequest& asked, const ExportOptions& given,
     output::ByteSink* stream, ExportObserver& observer, io::FileSystem& files,
     io::Environment& environment);
 

@@ -5,6 +5,7 @@
 
 #include "encoders/clickhouse/clickhouse.hpp"
 #include "engine/function_sink.hpp"
+#include "engine/verdict_sink.hpp"
 #include "exports/clickhouse_client.hpp"
 #include "exports/clickhouse_history.hpp"
 #include "exports/export_target.hpp"
@@ -87,10 +88,14 @@ Result<ScanSummary> send_log(const ExportJob& job, const ScanRequest& request,
     if (history.has_passed(how.gap)) {
       return {};
     }
-    stopped_at_gap = !job.options.allow_gap;
+    stopped_at_gap = !job.options.allow_gap && !how.is_closed_gap();
     return history.pass(how);
   });
   scan.repeat_up_to(history.last().value_or(job.options.allow_gap ? 0 : UINT64_MAX));
+  if (needs_every_row(job, request)) {
+    scan.stop_at_damage(job.source);
+    scan.ask_about_open_gaps();
+  }
   CountingSink counted(table, job.observer);
   ScanRequest sent = request;
   FindingList damage;
@@ -107,7 +112,8 @@ Result<ScanSummary> send_log(const ExportJob& job, const ScanRequest& request,
         "the record at which the last load ended is damaged, so the earlier rows are not sent "
         "again; repair the store, or pass --force");
   }
-  auto summary = scan.run(job.view, sent, counted, job.observer);
+  model::VerdictSink met(&job.observer);
+  auto summary = scan.run(job.view, sent, counted, met);
   if (is_unchecked && summary && summary->verdict <= Verdict::torn) {
     // A filter has skipped the damage, but this load too must be repeated after the repair.
     summary->verdict = damage.verdict();
@@ -117,7 +123,10 @@ Result<ScanSummary> send_log(const ExportJob& job, const ScanRequest& request,
       }
     }
   }
-  if (summary || stopped_at_gap) {
+  const bool stopped_at_damage = needs_every_row(job, request) && !summary &&
+                                 met.verdict() > Verdict::torn &&
+                                 summary.error().code == error_code(met.verdict());
+  if (summary || stopped_at_gap || stopped_at_damage) {
     VARVE_TRY(table.finish());
     // The next load has to check the same record, once a repair may have brought it back.
     if (!is_unchecked) {
@@ -163,7 +172,7 @@ Result<void> load_clickhouse(const ExportJob& job, ScanRequest request) {
   CountingSink counted(*sink, job.observer);
   VARVE_ASSIGN(const ScanSummary summary, job.face == Face::log && !request.reverse
                                               ? send_log(job, request, post, *sink)
-                                              : job.view.scan(request, counted, job.observer));
+                                              : scan_rows(job, request, counted, job.observer));
   VARVE_TRY(sink->finish());
   job.report.rows = sink->rows();
   job.report.requests = sink->requests();

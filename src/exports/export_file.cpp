@@ -32,6 +32,9 @@ std::vector<std::string> form_of(const ExportOptions& options) {
   if (options.spreadsheet) {
     form.emplace_back("spreadsheet");
   }
+  if (options.verbatim) {
+    form.emplace_back("verbatim");
+  }
   if (options.bom) {
     form.emplace_back("bom");
   }
@@ -110,8 +113,8 @@ class FileExport {
     }
     ResumingSink sink(exporter_.sink(), request_, plan_);
     const auto summary = scan_ ? scan_->run(job_.view, request_, sink, findings_)
-                               : job_.view.scan(request_, sink, findings_);
-    if (!summary && stopped_at_gap_) {
+                               : scan_rows(job_, request_, sink, findings_);
+    if (!summary && scan_ && (stopped_at_gap_ || findings_.verdict() > Verdict::torn)) {
       VARVE_TRY(sink.keep());
     }
     if (sink.differed() && is_from_before_galleries()) {
@@ -179,10 +182,15 @@ class FileExport {
     scan_.emplace(job_.format, start_.cursor, std::bind_front(&FileExport::on_break, this));
     const std::uint64_t had = marked ? marked->cursor.last.value_or(0) : UINT64_MAX;
     scan_->repeat_up_to(job_.options.allow_gap ? 0 : had);
-    plan_.place = [this] {
-      // A torn tail is not lasting.
+    const bool stops = needs_every_row(job_, request_);
+    if (stops) {
+      scan_->stop_at_damage(job_.source);
+      scan_->ask_about_open_gaps();
+    }
+    plan_.place = [this, stops] {
+      // A torn tail is not lasting, and neither is damage that no row has followed.
       const Verdict met =
-          findings_.verdict() > Verdict::torn ? findings_.verdict() : Verdict::clean;
+          !stops && findings_.verdict() > Verdict::torn ? findings_.verdict() : Verdict::clean;
       return MarkedPlace{start_.first, worse(start_.verdict, met),
                          scan_ ? scan_->cursor() : model::Cursor(), job_.report.gaps}
           .text();
@@ -197,8 +205,9 @@ class FileExport {
                   "--resume: the store has changed since the partial export was written (" +
                       how.text() + "); pass --force to start again");
     }
-    stopped_at_gap_ = !job_.options.allow_gap;
-    return pass_gap(job_, how);
+    auto passed = pass_gap(job_, how);
+    stopped_at_gap_ = !passed;
+    return passed;
   }
 
   const ExportJob& job_;

@@ -6,6 +6,8 @@
 #include <utility>
 #include "model/descriptor.hpp"
 #include "model/gap_list.hpp"
+#include "model/table_options.hpp"
+#include "store/complete_scan.hpp"
 
 namespace varve::exports {
 
@@ -13,8 +15,16 @@ std::unexpected<Error> usage_error(std::string message) {
   return fail(ErrorCode::invalid_argument, "usage", std::move(message));
 }
 
+Result<ScanSummary> scan_rows(const ExportJob& job, ScanRequest request, BatchSink& sink,
+                              FindingSink& findings, bool passes_gaps) {
+  if (passes_gaps || job.options.allow_gap) {
+    request.options[model::k_allow_gap_option] = "1";
+  }
+  return store::scan_completely(job.view, job.source, request, sink, findings);
+}
+
 Result<void> pass_gap(const ExportJob& job, const model::Continuity& how) {
-  if (!job.options.allow_gap) {
+  if (!job.options.allow_gap && !how.is_closed_gap()) {
     Error error = how.error(job.source);
     error.message += "; pass --allow-gap to continue without them";
     return std::unexpected(std::move(error));

@@ -68,11 +68,19 @@ Result<void> load_clickhouse(const ExportJob& job, ScanRequest request);
 
 std::unexpected<Error> usage_error(std::string message);
 
-// What an export does at missing records: with --allow-gap it warns and adds them to the report,
-// and otherwise it fails.
+// store::scan_completely() of the job's view. With `passes_gaps`, as with --allow-gap.
+Result<ScanSummary> scan_rows(const ExportJob& job, ScanRequest request, BatchSink& sink,
+                              FindingSink& findings, bool passes_gaps = false);
+// Whether an export that resumes must stop before damage and open gaps.
+inline bool needs_every_row(const ExportJob& job, const ScanRequest& request) {
+  return !job.options.allow_gap && !request.partial;
+}
+
+// What an export does at missing records: with --allow-gap, or if their gap is closed, it warns and
+// adds them to the report. Otherwise it fails.
 Result<void> pass_gap(const ExportJob& job, const model::Continuity& how);
 // The gaps that a recorder accepted between the records `from` and `to`, if they may have had some
-// of these rows. They stop no export, and its scan warns of them.
+// of these rows. The export's scan warns of them.
 Result<std::vector<model::Gap>> source_gaps(const ExportJob& job, const Predicate& rows,
                                             std::uint64_t from, std::uint64_t to);
 

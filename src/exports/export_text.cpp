@@ -37,7 +37,8 @@ class Csv final : public StagedExporter, private BatchSink {
         observer_(job.observer),
         schema_(job.view.schema(job.face)),
         columns_(columns),
-        renderer_(schema_, std::move(columns), job.options.spreadsheet),
+        renderer_(schema_, std::move(columns),
+                  output::marked_fields(job.options.spreadsheet, job.options.verbatim)),
         out_(*job.out),
         sink_(renderer_, *job.out) {
     if (job.options.payload == "text") {
@@ -55,8 +56,8 @@ class Csv final : public StagedExporter, private BatchSink {
   BatchSink& sink() override { return *this; }
   Result<void> finish(const ScanSummary& /*summary*/) override {
     VARVE_TRY(write_header());
-    if (renderer_.wrote_formula()) {
-      observer_.warn(std::string(output::k_formula_warning));
+    if (changed_fields_ != 0) {
+      observer_.warn(output::formula_notice(changed_fields_));
     }
     return {};
   }
@@ -80,9 +81,14 @@ class Csv final : public StagedExporter, private BatchSink {
   }
   Result<bool> consume(Batch batch) override {
     VARVE_TRY(write_header());
+    if (batch.mapped.empty()) {
+      renderer_.map(batch);  // a scan need not map its batches
+    }
+    changed_fields_ += renderer_.count_changed_fields(batch);
     return sink_.consume(std::move(batch));
   }
 
+  std::uint64_t changed_fields_ = 0;
   bool lacks_header_ = false;
   bool has_bom_;
   ExportObserver& observer_;

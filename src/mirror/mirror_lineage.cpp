@@ -279,6 +279,8 @@ Result<std::optional<MirrorBreak>> first_break(jss::Archive& copy, MirrorDirecto
       });
       return MirrorBreak{back != breaks.end() ? back->how : one.how, one.next_segment};
     }
+    // The copy may stop before the rows of a refetch, and its owner accepts its gaps.
+    one.how.gap.state = model::Gap::State::open;
     const bool is_repeat = is_among(recorded, one.how.gap);
     if (one.how.kind != model::Continuity::Kind::went_back && !is_repeat) {
       VARVE_TRY(one.is_listed ? directory.copy_gap(one.how.gap)

@@ -49,6 +49,8 @@ struct Continuity {
   // Where a reader that accepts the answer continues.
   Cursor next = {};
 
+  // Whether it is a gap that the store lists as refetched or accepted, which stops no reader.
+  bool is_closed_gap() const { return kind == Kind::hole && gap.state != Gap::State::open; }
   std::string text() const;
   // Exit code 66 with one of the reasons below, except that a hole is damage.
   Error error(std::string path) const;

@@ -68,6 +68,14 @@ Json Gap::json() const {
       .set("source", source);
 }
 
+Json Gap::json_with_state() const {
+  Json out = json();
+  if (state != State::open) {
+    out.set("state", k_gap_state_names.at(std::to_underlying(state)));
+  }
+  return out;
+}
+
 Json Gap::listed_json() const {
   return json()
       .set("id", id())

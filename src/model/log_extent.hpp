@@ -54,6 +54,10 @@ struct Gap {
   bool recorded = false;    // the store lists it as a known loss
   Origin listed_origin = Origin::unknown;
   State state = State::open;
+  // Of a refetched gap: the archive's last seq after that refetch. 0 if that is unknown.
+  std::uint64_t refetched_seq = 0;
+  // A repair has brought some of its records back, so it cannot account for a later loss.
+  bool has_regained_records = false;
 
   // Whether both bounds are known, and are sure to be the store's own numbers. Those of a gap in
   // another source can be used again after a failover.
@@ -69,7 +73,7 @@ struct Gap {
   }
   // Whether a record of this gap accounts for `hole`.
   bool covers(const Gap& hole) const {
-    return first && first <= hole.first &&
+    return !has_regained_records && first && first <= hole.first &&
            (last ? hole.last && last >= hole.last : first == hole.first);
   }
   // Whether the ranges of the predicate can match one of the records.
@@ -77,9 +81,11 @@ struct Gap {
   // "records 5 to 9 are missing: CAUSE"
   std::string text() const;
   Json json() const;
+  // The members of json(), and then "state" unless the gap is open.
+  Json json_with_state() const;
   // The members of json(), and then "id", "origin" and "state".
   Json listed_json() const;
-  // Ignores the origin and the state.
+  // Ignores the origin and the members after it.
   bool operator==(const Gap& other) const;
 };
 

@@ -4,8 +4,13 @@
 
 namespace varve::model {
 
-// Of a scan: leaves out the records of accounts that must not be shown.
+// Of a scan of a log: leaves out the records of accounts that must not be shown.
 inline constexpr const char* k_active_only_option = "active-only";
+// Of a scan of live records, which leaves those out by default: it has them too.
+inline constexpr const char* k_include_hidden_option = "include-hidden";
+
+// Of store::scan_completely(): it passes open gaps.
+inline constexpr const char* k_allow_gap_option = "allow-gap";
 
 // Of a scan: the caller will probably stop after this many rows. It never changes the rows.
 inline constexpr const char* k_expected_rows_option = "expected-rows";

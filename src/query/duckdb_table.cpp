@@ -147,8 +147,9 @@ void start_duckdb_scan(DuckdbHandle info) {
 
 Result<std::optional<Batch>> next_of_stream(DuckdbScan& scan) {
   JudgedFindings findings(scan.table->found);
-  VARVE_ASSIGN(auto batch, scan.stream->next(findings));
+  auto next = scan.stream->next(findings);
   VARVE_TRY(findings.outcome);
+  VARVE_ASSIGN(auto batch, std::move(next));
   if (scan.new_copy && !batch) {
     RepeatedScans& shared = *scan.repeats;
     const base::MutexLock lock(shared.mutex);

@@ -338,7 +338,11 @@ const StoreSize& StoreTables::size() {
           static_cast<double>(number(segment.find("rows")).value_or(bytes / k_typical_row_bytes));
     }
     // A strict scan ends at its first fault, which depends on the direction.
-    size_.in_order = planned.find("findings")->as_array()->empty() && !source_.request.strict;
+    const auto is_error = [](const Json& finding) {
+      return *finding.find("severity")->as_text() == "error";
+    };
+    size_.in_order = std::ranges::none_of(*planned.find("findings")->as_array(), is_error) &&
+                     !source_.request.strict;
   });
   return size_;
 }
@@ -499,12 +503,12 @@ Result<std::unique_ptr<TableStream>> StoreTables::start(std::shared_ptr<StoreVie
   stream->rows_.emplace(
       [&, droppable, kind](BatchSink& sink, FindingSink& findings) {
         warn_of_unused_filters(kind, findings);
-        auto summary = opened.scan(scan, sink, findings);
+        auto summary = store::scan_completely(opened, source_.path, scan, sink, findings);
         if (!summary && droppable && summary.error().code == ErrorCode::invalid_argument) {
           scan.predicate.terms = own_predicate(scan.face).terms;
-          summary = opened.scan(scan, sink, findings);
+          summary = store::scan_completely(opened, source_.path, scan, sink, findings);
         }
-        return summary;
+        return store::with_option_names(std::move(summary), source_.option_names);
       },
       request.expected_rows != 0);
   return stream;

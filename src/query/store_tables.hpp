@@ -14,6 +14,7 @@
 
 #include "base/mutex.hpp"
 #include "model/snapshot.hpp"
+#include "store/complete_scan.hpp"
 #include "store/row_stream.hpp"
 #include "store/view_pool.hpp"
 #include "varve/store.hpp"
@@ -94,6 +95,7 @@ struct StoreSource : store::ViewSource {
   std::shared_ptr<StatementSnapshot> snapshot;  // null: each scan reads its own version
   std::vector<std::string> readable_paths;      // what a statement on DuckDB may read besides
   bool takes_filters = true;  // false: those of `request` are for the statement's other tables
+  store::OptionNames option_names;  // for the error of an incomplete answer
   // 0 is DuckDB's default. Without a value, a changed limit of `request` applies to DuckDB too.
   std::optional<std::uint64_t> duckdb_memory_bytes;
 };

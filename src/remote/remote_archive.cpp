@@ -141,7 +141,7 @@ Result<std::vector<RemoteSegment>> RemoteArchive::list() {
   }
   gaps_note_.clear();
   for (const model::Gap& gap : listed_gaps(out)) {
-    gaps_note_ += gap.json().text() + '\n';
+    gaps_note_ += gap.json_with_state().text() + '\n';
   }
   return out;
 }

@@ -53,13 +53,15 @@ model::LogExtent listed_extent(std::span<const RemoteSegment> segments) {
   return extent;
 }
 
+jss::GapWarnings gap_warnings(std::span<const RemoteSegment> segments, const ScanRequest& request,
+                              FindingSink& findings) {
+  return {request.limit != 0 ? listed_gaps(segments) : std::vector<model::Gap>(),
+          listed_extent(segments).segments, request.predicate, "", findings};
+}
+
 std::vector<model::Gap> holes_to_report(std::span<const RemoteSegment> segments,
-                                        const ScanRequest& request, BatchSink& sink,
-                                        FindingSink& findings) {
+                                        const ScanRequest& request, BatchSink& sink) {
   model::LogExtent extent = listed_extent(segments);
-  if (request.limit != 0) {
-    jss::warn_of_gaps(listed_gaps(segments), extent.segments, request.predicate, "", findings);
-  }
   if (auto* const follower = sink.resumable_sink()) {
     jss::report_extent(std::move(extent), listed_gaps(segments), *follower);
     return {};

@@ -4,6 +4,7 @@
 
 #include <span>
 
+#include "jss/read/gap_warnings.hpp"
 #include "model/log_extent.hpp"
 #include "remote/remote_archive.hpp"
 #include "varve/scan.hpp"
@@ -12,11 +13,13 @@ namespace varve::serve {
 
 model::LogExtent listed_extent(std::span<const RemoteSegment> segments);
 
-// Warns of recorded gaps, and gives the extent to a sink that takes it. For any other sink, returns
+// Gives the extent to a sink that takes it. For any other sink, returns
 // the other holes that may hold rows of the request, in the order of its scan.
 std::vector<model::Gap> holes_to_report(std::span<const RemoteSegment> segments,
-                                        const ScanRequest& request, BatchSink& sink,
-                                        FindingSink& findings);
+                                        const ScanRequest& request, BatchSink& sink);
+
+jss::GapWarnings gap_warnings(std::span<const RemoteSegment> segments, const ScanRequest& request,
+                              FindingSink& findings);
 
 // A server's plan silently omits a segment that was removed after the listing. ErrorCode::locked if
 // one that may hold rows of the predicate is gone now.

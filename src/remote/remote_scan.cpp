@@ -206,7 +206,7 @@ class RemoteSegments final : public jss::SegmentSource {
 };
 
 Result<ScanSummary> scan_entries(const RemoteScanSource& source, RemoteEntries& entries,
-                                 std::span<const model::Gap> holes,
+                                 std::span<const model::Gap> holes, jss::GapWarnings& gaps,
                                  std::optional<jss::LogOrder> order, const ScanRequest& request,
                                  BatchSink& sink, FindingSink& findings) {
   VARVE_ASSIGN(const jss::LogScan log, jss::LogScan::compile(request));
@@ -216,7 +216,7 @@ Result<ScanSummary> scan_entries(const RemoteScanSource& source, RemoteEntries& 
   const unsigned workers = std::max(base::thread_count(request.threads), k_blocks_at_once);
   RemoteSegments segments(source, log, entries, holes);
   jss::BlockScan blocks(segments, request.reverse, std::move(order));
-  auto summary = log.run(blocks, workers, workers, sink, findings);
+  auto summary = log.run(blocks, workers, workers, gaps, sink, findings);
   VARVE_TRY(segments.check_all_fetched());
   return summary;
 }
@@ -264,7 +264,8 @@ std::optional<jss::SnapshotRequest> plan_request_of(const Predicate& predicate) 
 
 Result<ScanSummary> scan_remote_log(const RemoteScanSource& source, const ScanRequest& request,
                                     BatchSink& sink, FindingSink& findings) {
-  const auto holes = holes_to_report(source.segments, request, sink, findings);
+  const auto holes = holes_to_report(source.segments, request, sink);
+  jss::GapWarnings gaps = gap_warnings(source.segments, request, findings);
   const jss::LogOrder order(source.single ? std::nullopt : std::optional<std::string>(""),
                             request.reverse);
   auto plan = source.single ? std::nullopt : plan_request_of(request.predicate);
@@ -272,8 +273,8 @@ Result<ScanSummary> scan_remote_log(const RemoteScanSource& source, const ScanRe
   PlannedEntries planned(*source.archive, plan.value_or(jss::SnapshotRequest()));
   ReversedEntries reversed(planned);
   RemoteEntries& by_plan = request.reverse ? static_cast<RemoteEntries&>(reversed) : planned;
-  VARVE_ASSIGN(ScanSummary summary, scan_entries(source, plan ? by_plan : listed, holes, order,
-                                                 request, sink, findings));
+  VARVE_ASSIGN(ScanSummary summary, scan_entries(source, plan ? by_plan : listed, holes, gaps,
+                                                 order, request, sink, findings));
   jss::report_displaced_rows(listed_extent(source.segments).segments, "", request, summary,
                              findings);
   if (plan && request.limit != 0 && sink.resumable_sink() != nullptr) {
@@ -293,15 +294,16 @@ Result<ScanSummary> scan_remote_log_to_tip(RemoteScanSource source, ScanRequest 
     BatchSink& next;
     bool wants_more = true;
   } forward(sink);
-  auto holes = holes_to_report(source.segments, request, forward, findings);
+  auto holes = holes_to_report(source.segments, request, forward);
+  jss::GapWarnings gaps = gap_warnings(source.segments, request, findings);
   ScanSummary total;
   if (source.fixed_end) {
     const auto plan = plan_request_of(request.predicate);
     ListedEntries listed(source.segments, false);
     PlannedEntries planned(*source.archive, plan.value_or(jss::SnapshotRequest()));
-    VARVE_ASSIGN(total,
-                 scan_entries(source, plan ? static_cast<RemoteEntries&>(planned) : listed,
-                              std::exchange(holes, {}), std::nullopt, request, forward, findings));
+    VARVE_ASSIGN(total, scan_entries(source, plan ? static_cast<RemoteEntries&>(planned) : listed,
+                                     std::exchange(holes, {}), gaps, std::nullopt, request, forward,
+                                     findings));
     VARVE_ASSIGN(const bool outdated,
                  is_outdated(*source.archive, source.segments, request.predicate));
     if (!outdated || !forward.wants_more || request.predicate.seq_last) {
@@ -316,8 +318,8 @@ Result<ScanSummary> scan_remote_log_to_tip(RemoteScanSource source, ScanRequest 
   for (unsigned pass = 0; pass < k_max_catch_up_passes; ++pass) {
     PlannedEntries planned(*source.archive,
                            plan_request_of(request.predicate).value_or(jss::SnapshotRequest()));
-    VARVE_ASSIGN(const ScanSummary summary,
-                 scan_entries(source, planned, holes, std::nullopt, request, forward, findings));
+    VARVE_ASSIGN(const ScanSummary summary, scan_entries(source, planned, holes, gaps, std::nullopt,
+                                                         request, forward, findings));
     holes.clear();
     total.rows += summary.rows;
     total.verdict = worse(total.verdict, summary.verdict);

@@ -75,7 +75,7 @@ Json segment_json(const jss::Member& segment, const jss::Header* before,
         gap.source = "upstream";
         gap.cause = "the server's own source lacked them";
       }
-      gaps.push(gap.json());
+      gaps.push(gap.json_with_state());
     }
   }
   if (!gaps.as_array()->empty()) {

@@ -9,9 +9,12 @@
 #include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "engine/batch_slice.hpp"
+#include "model/descriptor.hpp"
+#include "model/gap_list.hpp"
 #include "model/make_finding.hpp"
 #include "model/resumable_sink.hpp"
 #include "model/snapshot.hpp"
+#include "store/complete_scan.hpp"
 
 namespace varve::store {
 
@@ -61,6 +64,9 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
         !extent_.segments.empty()) {
       scan_.doubted_segment_ = extent_.segments.back().id;
     }
+    if (scan_.damaged_store_ && !damage_ && is_damage(finding)) {
+      damage_ = damage_refusal(finding, *scan_.damaged_store_, "--allow-gap");
+    }
     met_.add(std::move(finding));
   }
 
@@ -74,6 +80,10 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
         scan_.beyond_filter(model::check_cursor(scan_.cursor_, extent_), extent_);
     continues_ = now.kind == Continuity::Kind::continues;
     next_ = now.next;
+    for (const model::Gap& gap : scan_.source_gaps_) {
+      extent_.holes.insert(
+          std::ranges::upper_bound(extent_.holes, gap.first, {}, &model::Gap::first), gap);
+    }
   }
   void resume() override {
     rows_ = scan_.bookmark_rows_;
@@ -113,6 +123,9 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
 
   // After a successful scan that applied. `end`: of the log before the scan, for a filtered one.
   Result<void> finish(const ScanSummary& summary, const std::optional<model::Cursor>& end) {
+    if (damage_ && !stopped_) {
+      return std::unexpected(*damage_);
+    }
     if (stopped_ || summary.rows >= request_.limit ||
         (request_.strict && summary.verdict > Verdict::torn)) {
       return {};
@@ -206,6 +219,12 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
         ++known;
       }
     }
+    if (known != 0) {
+      damage_.reset();  // it lies among the records that the reader has had
+    }
+    if (damage_) {
+      return std::unexpected(*damage_);
+    }
     if (known == batch.rows) {
       return true;
     }
@@ -225,6 +244,13 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
     return next;
   }
 
+  bool is_known_at_start(const model::Gap& gap) const {
+    const bool asks_new_reader =
+        scan_.asks_about_open_gaps_ && gap.state == model::Gap::State::open;
+    return gap.recorded && is_first_ && std::max(gap.first, gap.last) <= scan_.known_gaps_end_ &&
+           !(asks_new_reader && scan_.known_gaps_end_ == UINT64_MAX);
+  }
+
   // Asks about the holes after the cursor that start at or before this number.
   Result<void> pass_holes(std::uint64_t number) {
     for (; hole_ < extent_.holes.size() && extent_.holes[hole_].first <= number; ++hole_) {
@@ -232,9 +258,11 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
       const std::optional<std::uint64_t> last =
           std::max(scan_.cursor_.last, scan_.passed_ ? scan_.passed_->last : std::nullopt);
       if ((gap.last && gap.last <= last) || !gap.may_hold(request_.predicate) ||
-          (!gap.last && gap.first == scan_.open_hole_) ||
-          (gap.recorded && is_first_ && std::max(gap.first, gap.last) <= scan_.known_gaps_end_)) {
+          (!gap.last && gap.first == scan_.open_hole_) || is_known_at_start(gap)) {
         continue;
+      }
+      if (damage_ && gap.recorded) {
+        return std::unexpected(*damage_);  // the reader might pass this gap, and the damage with it
       }
       if (last >= gap.first) {
         gap.first = last.value_or(0) + 1;
@@ -262,6 +290,7 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
   model::LogExtent extent_;
   bool continues_ = true;
   model::Cursor next_ = scan_.cursor_;  // the cursor of the pass's start, in this extent
+  std::optional<Error> damage_;         // that ends the run before any further record
   std::any reached_;
   std::uint64_t end_ = 0;   // the number after the records before it
   std::uint64_t rows_ = 0;  // of the log so far
@@ -284,6 +313,31 @@ Result<void> ContinuedScan::start(StoreView& view, const ScanRequest& request,
         "start-unavailable", "",
         base::format("the log starts at record {}; it lacks records {} to {}", first, wanted,
                      first - 1)));
+  }
+  return {};
+}
+
+Result<void> ContinuedScan::find_source_gaps(StoreView& view, const ScanRequest& request) {
+  source_gaps_.clear();
+  if (!asks_about_open_gaps_ || !format_.descriptor().log.sparse) {
+    return {};
+  }
+  const std::uint64_t start = std::max<std::uint64_t>(request.predicate.seq_first.value_or(0), 1);
+  const std::uint64_t had = has_read_ ? cursor_.last.value_or(0) : start - 1;
+  VARVE_ASSIGN(const auto gaps, model::list_gaps(view));
+  for (const model::LogGap& gap : gaps) {
+    if (gap.origin != model::GapOrigin::source || gap.state != model::Gap::State::open ||
+        passed_gaps_.contains(gap.id())) {
+      continue;
+    }
+    VARVE_ASSIGN(const model::GapPlace place, model::place_gap(gap, format_, view));
+    if (place.after < had) {
+      passed_gaps_.insert(gap.id());
+    } else if (!model::awaits_recorder(gap, place)) {
+      model::Gap& hole = source_gaps_.emplace_back(gap);
+      hole.first = place.after + 1;
+      hole.last.reset();
+    }
   }
   return {};
 }
@@ -318,6 +372,7 @@ Result<ScanSummary> ContinuedScan::run(StoreView& view, ScanRequest request, Bat
   }
   const model::CursorMaker maker(format_, view.schema(Face::log));
   maker.add_columns(request);
+  VARVE_TRY(find_source_gaps(view, request));
   if (bookmark_.has_value()) {
     const ScanRequest rest = after_cursor(request, maker);
     Pass pass(*this, maker, rest, sink, findings, false);

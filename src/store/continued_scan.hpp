@@ -10,6 +10,9 @@
 #include <any>
 #include <functional>
 #include <optional>
+#include <set>
+#include <string>
+#include <vector>
 
 #include "model/cursor.hpp"
 
@@ -34,6 +37,13 @@ class ContinuedScan {
   // reader, it is asked about the recorded gaps after them.
   void repeat_up_to(std::uint64_t last) { known_gaps_end_ = last; }
 
+  // Makes a run fail before damage, with the cursor in front of it: a repair may bring those
+  // records back, but not to a reader that has passed them. `store` is the path for the error.
+  void stop_at_damage(std::string store) { damaged_store_ = std::move(store); }
+  // Asks also about the open gaps that a reader otherwise passes with a warning: those of the log's
+  // source, and those that the store lists when a new reader starts.
+  void ask_about_open_gaps() { asks_about_open_gaps_ = true; }
+
   // While the sink consumes a batch, the cursor is already after it.
   const model::Cursor& cursor() const { return cursor_; }
   // How far the last complete run read, which with a filter can be past the cursor.
@@ -44,12 +54,18 @@ class ContinuedScan {
 
   Result<void> start(StoreView& view, const ScanRequest& request, const model::LogExtent& extent,
                      FindingSink& findings);
+  Result<void> find_source_gaps(StoreView& view, const ScanRequest& request);
   model::Continuity beyond_filter(model::Continuity answer, const model::LogExtent& extent) const;
   ScanRequest after_cursor(ScanRequest request, const model::CursorMaker& maker) const;
 
   const Format& format_;
   model::Cursor cursor_;
   OnBreak on_break_;
+  std::optional<std::string> damaged_store_;  // set by stop_at_damage()
+  bool asks_about_open_gaps_ = false;
+  // The open gaps of the source that lie ahead, as holes without an end at their place in this log.
+  std::vector<model::Gap> source_gaps_;
+  std::set<std::string> passed_gaps_;  // the ids of those that lie behind
   // Of the last complete run: how far it read, which with a filter can be past the cursor.
   std::optional<model::Cursor> passed_;
   std::any bookmark_;

@@ -19,6 +19,7 @@
 #include "model/typed_tables.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/change_watch.hpp"
+#include "store/complete_scan.hpp"
 #include "store/continued_scan.hpp"
 #include "store/landmark.hpp"
 
@@ -184,6 +185,10 @@ class Follower {
 
   void start_at(const model::Cursor& cursor) {
     scan_.emplace(format_, cursor, std::bind_front(&Follower::on_break, this));
+    if (!request_.allow_gap) {
+      scan_->stop_at_damage(request_.path);
+      scan_->ask_about_open_gaps();
+    }
     // A given start resumes an earlier run, which has not seen the gaps after it.
     if (const auto first = rows_.predicate.seq_first) {
       scan_->repeat_up_to(std::max<std::uint64_t>(*first, 1) - 1);
@@ -215,7 +220,8 @@ class Follower {
       first = model::CursorMaker(format_, *batch.schema).number(batch, 0, 0, {});
       return false;
     });
-    VARVE_ASSIGN(const ScanSummary summary, view.scan(search, sink, findings_));
+    VARVE_ASSIGN(const ScanSummary summary, view.scan(search, sink, watched_));
+    VARVE_TRY(outside_scan_);
     note_verdict(summary);
     if (first) {
       rows_.predicate.seq_first = first;
@@ -231,8 +237,11 @@ class Follower {
       view.render(Face::log, batch, request_.render, lines.text);
       return {};
     }
-    Result<void> converted = request_.expand ? request_.expand(batch, lines, findings_)
-                                             : request_.convert(batch, lines.text, findings_);
+    Result<void> converted = request_.expand ? request_.expand(batch, lines, watched_)
+                                             : request_.convert(batch, lines.text, watched_);
+    if (converted) {
+      converted = outside_scan_;
+    }
     broken_ = !converted.has_value();  // the cursor has passed the batch
     return converted;
   }
@@ -420,8 +429,15 @@ class Follower {
     return {};
   }
 
+  void judge_outside_scan(const Finding& finding) {
+    if (outside_scan_ && !request_.allow_gap && is_damage(finding)) {
+      outside_scan_ = std::unexpected(damage_refusal(finding, request_.path, "--allow-gap"));
+    }
+  }
+
   Result<void> on_break(const model::Continuity& how) {
-    if (how.kind == model::Continuity::Kind::restarted || request_.allow_gap) {
+    if (how.kind == model::Continuity::Kind::restarted || how.is_closed_gap() ||
+        request_.allow_gap) {
       output_.interrupted(how);
       if (landmark_ != nullptr) {
         landmark_->forget();
@@ -439,6 +455,9 @@ class Follower {
   const FollowRequest& request_;
   FollowOutput& output_;
   NewFindings findings_;
+  // For the reads that find the start or complete a batch, and the damage that they have met.
+  model::FindingTap watched_{&findings_, std::bind_front(&Follower::judge_outside_scan, this)};
+  Result<void> outside_scan_;
   Landmark* landmark_;  // may be null
   ScanRequest rows_ = request_.scan;
   std::optional<ContinuedScan> scan_;  // once the start is known

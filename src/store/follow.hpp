@@ -31,8 +31,8 @@ struct FollowRequest {
   ScanRequest scan;  // of the log; its limit applies to the whole run
   RenderOptions render;
   std::optional<std::chrono::microseconds> idle_exit;  // return after so long without a record
-  // Continue after missing records, and print a log that went back from its start. Otherwise both
-  // are the error of model::Continuity.
+  // Continue after damage and missing records, and print a log that went back from its start.
+  // Otherwise each is an error. A gap that is refetched or accepted never is.
   bool allow_gap = false;
   // Where to start, instead of where `scan` does. The first of these that is set applies.
   std::optional<model::Cursor> cursor = {};  // one that FollowOutput::reached() was given
@@ -56,8 +56,8 @@ class FollowOutput {
   virtual bool flush() = 0;
   // The records that come next do not directly follow those before.
   virtual void interrupted(const model::Continuity& how) = 0;
-  // Once for each gap that the store lists for its source, wherever it lies. Such a gap does not
-  // interrupt the records. An error ends the run.
+  // Once for each gap that the store lists for its source, wherever it lies. With `allow_gap`,
+  // such a gap does not interrupt the records. An error ends the run.
   virtual Result<void> listed(const model::LogGap& /*gap*/, StoreView& /*view*/) { return {}; }
   // Waits until the next poll. False if the reader has gone.
   virtual bool wait(std::chrono::milliseconds time) = 0;

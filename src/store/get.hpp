@@ -13,4 +13,11 @@ namespace varve::store {
 Result<GetResult> get(StoreView& view, const std::string& key, const RenderOptions& options,
                       FindingSink& findings);
 
+// The same for a caller that takes the result as the answer (store/complete_scan.hpp). The history
+// of a record, and an item's absence, are not known at damage or, unless `allow_gap`, at an open
+// gap.
+Result<GetResult> get_completely(StoreView& view, const std::string& store, const std::string& key,
+                                 const RenderOptions& options, bool allow_gap,
+                                 FindingSink& findings);
+
 }  // namespace varve::store

@@ -61,10 +61,6 @@ TEST(TypedTime, ReadsEveryFormWithoutAWarning) {
 
 TEST(TypedTime, WarnsWhenAnotherMeaningIsLikelier) {
   const std::tuple<const char*, std::int64_t, const char*> doubts[] = {
-      {"1783166400", 1'783'166'400, "write 1783166400s"},
-      {"1783166400000", 1'783'166'400'000, "write 1783166400000ms"},
-      {"1783166400000000000", 1000 * k_noon, "write 1783166400000000000ns"},
-      {"20260704", 20'260'704, "write 2026-07-04"},
       {"30s", 30'000'000, "write '30s ago'"},
       {"2026-07-04 12:00", k_noon, "read as UTC"},
       {"today 9:00", k_noon - 3 * k_hour, "read as UTC"},
@@ -74,6 +70,17 @@ TEST(TypedTime, WarnsWhenAnotherMeaningIsLikelier) {
     ASSERT_TRUE(time) << text;
     EXPECT_EQ(time->microseconds, microseconds) << text;
     EXPECT_THAT(time->warning, testing::HasSubstr(advice));
+  }
+}
+
+TEST(TypedTime, RefusesANumberInAnotherUnitAndGivesTheRightOne) {
+  for (const auto& [text, advice] :
+       {std::pair("1783166400", "1783166400s or 1783166400000000"),
+        std::pair("1783166400000", "1783166400000ms or 1783166400000000"),
+        std::pair("1783166400000000000", "1783166400000000000ns"),
+        std::pair("20260704", "2026-07-04")}) {
+    EXPECT_FALSE(parse_typed_time(text, k_noon)) << text;
+    EXPECT_THAT(time_refusal(text), testing::EndsWith(advice));
   }
 }
 

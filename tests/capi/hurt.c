@@ -58,7 +58,12 @@ static void stream_from_hurt(varve_store* store) {
   struct ArrowArrayStream stream = {0};
   struct ArrowArray array = {0};
   unsigned findings = 0;
-  check_ok(varve_export_arrow(store, NULL, on_finding, &findings, &stream, &error), &error,
+  const varve_scan_options partial = {.size = sizeof partial, .partial = 1};
+  check_ok(varve_export_arrow(store, NULL, NULL, NULL, &stream, &error), &error, "arrow");
+  CHECK(stream.get_next(&stream, &array) != 0);
+  CHECK(strstr(stream.get_last_error(&stream), "`partial` reads the intact rows") != NULL);
+  stream.release(&stream);
+  check_ok(varve_export_arrow(store, &partial, on_finding, &findings, &stream, &error), &error,
            "arrow");
   do {
     if (array.release != NULL) {

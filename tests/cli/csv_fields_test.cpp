@@ -19,15 +19,15 @@ TEST(CsvFields, AreQuotedExactlyWhereTheyNeedIt) {
       const std::size_t dice = random() % (round % 3 == 0 ? 2 : 200);
       c = dice < k_special.size() ? k_special[dice] : static_cast<char>(56 + dice);
     }
-    const bool quoted = text.empty() || text.find_first_of("\",\r\n") != std::string::npos;
+    const bool quoted = text.empty() || text.find_first_of("\",\r\n;\t") != std::string::npos;
     const bool formula = text.find_first_of("=+-@\t\r") == 0;
     for (const bool defuse : {false, true}) {
       const std::string content = (formula && defuse ? "'" : "") + text;
-      const FormulaGuard guard(defuse);
+      const FormulaGuard guard(defuse ? MarkedFields::signs : MarkedFields::none);
       std::string out = "x";
       guard.append_text(out, text);
       EXPECT_EQ(out, "x" + (quoted ? base::in_quotes(content) : content));
-      EXPECT_EQ(guard.wrote_formula(), formula && !defuse);
+      EXPECT_EQ(guard.has_marked(), formula && defuse);
     }
   }
 }

@@ -94,7 +94,8 @@ TEST_F(ExportArrow, ASchemaThenTheColumnsOfEachBatch) {
 }
 
 TEST_F(ExportArrow, DamageAndColumns) {
-  const RunResult hurt = run_fake({"export", "--to", "arrow", "--columns", "seq", at("hurt")});
+  const RunResult hurt =
+      run_fake({"export", "--to", "arrow", "--columns", "seq", "--partial", at("hurt")});
   EXPECT_EQ(hurt.exit_code, 2);
   EXPECT_THAT(hurt.err, testing::HasSubstr("line_checksum"));
   std::size_t bytes = 0;

@@ -64,7 +64,7 @@ TEST_P(SqliteExportOfFixtures, EqualsVarveSql) {
       GetParam(), [&](const std::string& store, const std::string& face, const RunResult& cat) {
         fs::remove(database);
         const RunResult exported =
-            run_real({"export", "--to", "sqlite", "--face", face, store, "-o", database});
+            run_like_cat(face, {"export", "--to", "sqlite", "--face", face, store, "-o", database});
         EXPECT_EQ(exported.err, cat.err);
         EXPECT_EQ(exported.exit_code, cat.exit_code);
         if (!fs::exists(database)) {
@@ -78,7 +78,7 @@ TEST_P(SqliteExportOfFixtures, EqualsVarveSql) {
                 ? R"(select frame, seq, raw_len, comp_len, payload, "at.segment", "at.offset",
                      "at.global" from log)"
                 : "select * from " + face;
-        EXPECT_EQ(found, run_real({"sql", store, query, "--json"}).out);
+        EXPECT_EQ(found, run_like_cat(face, {"sql", store, query, "--json"}).out);
         rows += lines_of(found).size();
       });
   EXPECT_GT(rows, 5U);

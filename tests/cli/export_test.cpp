@@ -32,7 +32,7 @@ class Export : public testing::Test {
 TEST_F(Export, JsonLinesAreCats) {
   for (const char* store : {"clean", "hurt"}) {
     const RunResult cat = run_fake({"cat", at(store)});
-    const RunResult lines = run_fake({"export", "--to", "jsonl", at(store)});
+    const RunResult lines = run_fake({"export", "--to", "jsonl", "--partial", at(store)});
     EXPECT_EQ(lines.out, cat.out);
     EXPECT_EQ(lines.err, cat.err);
     EXPECT_EQ(lines.exit_code, cat.exit_code);
@@ -56,8 +56,10 @@ TEST_F(Export, AStateHasNoNewestRow) {
       64);
 }
 
-TEST_F(Export, DamageIsNamedAndTheRestWritten) {
-  const RunResult hurt = run_fake({"export", "--to", "csv", at("hurt"), "-o", at("rows.csv")});
+TEST_F(Export, DamageIsNamedAndTheRestWrittenOnlyIfPartial) {
+  EXPECT_EQ(run_fake({"export", at("hurt"), "-o", at("rows.csv")}).exit_code, 2);
+  EXPECT_FALSE(std::filesystem::exists(scratch_ / "rows.csv"));
+  const RunResult hurt = run_fake({"export", "--partial", at("hurt"), "-o", at("rows.csv")});
   EXPECT_EQ(hurt.exit_code, 2);
   EXPECT_EQ(hurt.out, "");
   EXPECT_THAT(hurt.err, HasSubstr("line_checksum"));
@@ -109,7 +111,7 @@ TEST_F(Export, AFullDiskAndAClosedPipe) {
       fake_formats(), io::posix_file_system(), io::system_environment(), 0, closed.write_end, err};
   for (const char* form : {"jsonl", "csv"}) {
     EXPECT_EQ(cli::run(context, {"export", "--to", form, at("clean")}), 74);
-    EXPECT_EQ(cli::run(unread, {"export", "--to", form, at("hurt")}), 0);
+    EXPECT_EQ(cli::run(unread, {"export", "--to", form, "--partial", at("hurt")}), 0);
   }
   ::close(full);
   ::close(err);
@@ -267,19 +269,20 @@ class ExportOfFixtures : public testing::TestWithParam<const char*> {};
 
 TEST_P(ExportOfFixtures, EqualsCatAndState) {
   std::size_t compared = 0;
-  for_each_fixture_face(
-      GetParam(), [&](const std::string& store, const std::string& face, const RunResult& cat) {
-        const RunResult jsonl = run_real({"export", "--to", "jsonl", "--face", face, store});
-        EXPECT_EQ(jsonl.out, cat.out);
-        EXPECT_EQ(jsonl.err, cat.err);
-        EXPECT_EQ(jsonl.exit_code, cat.exit_code);
-        const RunResult csv = run_real({"export", "--to", "csv", "--face", face, store});
-        EXPECT_EQ(csv.err, cat.err);
-        EXPECT_EQ(csv.exit_code, cat.exit_code);
-        if (!csv.out.empty() || !cat.out.empty()) {
-          compared += compare(csv.out, cat.out);
-        }
-      });
+  for_each_fixture_face(GetParam(), [&](const std::string& store, const std::string& face,
+                                        const RunResult& cat) {
+    const RunResult jsonl = run_like_cat(face, {"export", "--to", "jsonl", "--face", face, store});
+    EXPECT_EQ(jsonl.out, cat.out);
+    EXPECT_EQ(jsonl.err, cat.err);
+    EXPECT_EQ(jsonl.exit_code, cat.exit_code);
+    const RunResult csv =
+        run_like_cat(face, {"export", "--to", "csv", "--verbatim", "--face", face, store});
+    EXPECT_EQ(csv.err, cat.err);
+    EXPECT_EQ(csv.exit_code, cat.exit_code);
+    if (!csv.out.empty() || !cat.out.empty()) {
+      compared += compare(csv.out, cat.out);
+    }
+  });
   EXPECT_GT(compared, 20U);
 }
 

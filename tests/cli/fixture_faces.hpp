@@ -25,6 +25,14 @@ void for_each_fixture_face(const std::string& folder, With with) {
   }
 }
 
+// Runs a command that then reads past damage in the log, as `cat` does.
+inline RunResult run_like_cat(const std::string& face, std::vector<std::string> words) {
+  if (face == "log") {
+    words.emplace_back("--partial");
+  }
+  return run_real(words);
+}
+
 // The folder as part of a test's name.
 inline std::string folder_name(const testing::TestParamInfo<const char*>& chosen) {
   std::string name = chosen.param;

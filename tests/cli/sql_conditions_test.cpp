@@ -251,7 +251,7 @@ TEST(SqlConditions, VarveTimeSelectsTheSameRowsAsSince) {
             "{\"t\":null}\n");
 
   const RunResult doubtful = sql("select varve_time(1783166400 + seq) from log");
-  EXPECT_EQ(doubtful.exit_code, 0);
+  EXPECT_EQ(doubtful.exit_code, 64);
   EXPECT_THAT(lines_of(doubtful.err), testing::ElementsAre(HasSubstr("for seconds, write")));
   const RunResult refused = sql("select varve_time('soon')");
   EXPECT_EQ(refused.exit_code, 64);

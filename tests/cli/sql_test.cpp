@@ -71,20 +71,21 @@ TEST_F(Sql, ManyRowsOfATableAreNotHeld) {
   EXPECT_EQ(lines[2501], "2500  2500x");
 }
 
-TEST_F(Sql, DamageIsToldAsCatTellsIt) {
+TEST_F(Sql, APartialStatementReportsDamageAsCatDoes) {
   for (const char* store : {"clean", "hurt", "torn"}) {
     const RunResult cat = run_fake({"cat", at(store)});
-    const RunResult sql = ask(store, "select line from log", "--csv");
+    const RunResult sql = ask(store, "select line from log", "--partial");
     EXPECT_EQ(sql.err, cat.err);
     EXPECT_EQ(sql.exit_code, cat.exit_code);
     // Twice the same table: each finding once.
-    const RunResult twice = ask(store, "select count(*) from log a, log b");
+    const RunResult twice = ask(store, "select count(*) from log a, log b", "--partial");
     EXPECT_EQ(twice.err, cat.err);
     EXPECT_EQ(twice.exit_code, cat.exit_code);
   }
   EXPECT_EQ(ask("hurt", "select seq from log limit 1").exit_code, 0) << "what is not read";
-  EXPECT_EQ(ask("hurt", "select group_concat(seq) as s from log", "--json").out,
-            "{\"s\":\"1,3\"}\n");
+  EXPECT_EQ(ask("hurt", "select group_concat(seq) as s from log", "--json").out, "");
+  EXPECT_THAT(ask("hurt", "select group_concat(seq) as s from log", "--partial").out,
+              HasSubstr("1,3"));
   EXPECT_EQ(ask("hurt", "select group_concat(seq) as s from log", "--strict").exit_code, 2);
   const RunResult findings = ask("hurt", "select code, offset from findings", "--json");
   EXPECT_EQ(findings.out, "{\"code\":\"line_checksum\",\"offset\":15}\n");
@@ -213,7 +214,8 @@ TEST_P(SqlOfFixtures, EqualsCatStateAndVerify) {
   std::size_t compared = 0;
   for_each_fixture_face(GetParam(), [&](const std::string& store, const std::string& face,
                                         const RunResult& cat) {
-    const RunResult rows = run_real({"sql", store, "select *, line from " + face, "--json"});
+    const RunResult rows =
+        run_like_cat(face, {"sql", store, "select *, line from " + face, "--json"});
     EXPECT_EQ(rows.err, cat.err);
     EXPECT_EQ(rows.exit_code, cat.exit_code);
     if (cat.out.empty() && rows.out.starts_with("{\"schema\":\"varve.error/1\"")) {
@@ -377,11 +379,11 @@ TEST(SqlCounts, AreThoseOfRowsOneByOne) {
   for (const char* fixture : {"fixtures/jss/plan", "fixtures/jss/invalid/block_bit_flipped.jss"}) {
     const std::string store = shared_path(fixture).string();
     for (const auto& c : k_cases) {
-      const RunResult counting = run_real({"sql", store, c.counting, "--csv"});
-      const RunResult plain = run_real({"sql", store, c.plain, "--csv"});
+      const RunResult counting = run_real({"sql", store, c.counting, "--csv", "--partial"});
+      const RunResult plain = run_real({"sql", store, c.plain, "--csv", "--partial"});
       if (plain.exit_code == 64 || plain.out.empty()) {
         EXPECT_EQ(counting.out, plain.out) << c.counting;
-        continue;  // a state that the format refuses
+        continue;
       }
       const auto body = [](const std::string& out) { return out.substr(out.find('\n')); };
       EXPECT_EQ(body(counting.out), body(plain.out)) << c.counting;

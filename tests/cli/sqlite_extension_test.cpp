@@ -92,6 +92,27 @@ TEST_F(SqliteExtension, AHoleEndsAQueryOfTheLogOrTheState) {
   EXPECT_EQ(shell(open + "log', 'skip damage');\nselect count(*) from e;\n").out, "6\n");
 }
 
+TEST_F(SqliteExtension, ALiveTableHasHiddenAccountsOnlyOnRequest) {
+  const ScratchDirectory scratch;
+  const std::string store = scratch / "archive";
+  ASSERT_EQ(run_real({"init", "--format", "jss", store}).exit_code, 0);
+  const std::string events =
+      R"({"kind":"create","did":"did:plc:a","collection":"app.bsky.feed.post",)"
+      R"("rkey":"1","record":{}}
+{"kind":"account","did":"did:plc:a","record":{"active":false,"status":"takendown"}}
+)";
+  ASSERT_EQ(run_real({"append", store}, events).exit_code, 0);
+  const auto count = [&](const std::string& arguments) {
+    return shell("create virtual table e using varve('" + store + "', " + arguments +
+                 ");\nselect count(*) from e;\n")
+        .out;
+  };
+  EXPECT_EQ(count("'posts'"), "0\n");
+  EXPECT_EQ(count("'posts_log'"), "1\n");
+  EXPECT_EQ(count("'posts', 'include hidden'"), "1\n");
+  EXPECT_EQ(count("'state', 'strict', 'include hidden'"), "1\n");
+}
+
 TEST_F(SqliteExtension, DamageEndsAQueryUnlessItIsToBeSkipped) {
   const std::string store = fixture("jss/invalid/block_bit_flipped.jss");
   const std::string count = "select count(*) from e;\n";
@@ -239,10 +260,10 @@ TEST_F(SqliteExtension, RefusesATimeComparedWithADateInQuotes) {
 
 TEST_F(SqliteExtension, ConvertsTimesAndLogsDoubtfulOnes) {
   const RunResult run = shell(
-      ".log stderr\nselect varve_time('1970-01-01 01:01+01'), varve_time(1783166400);\n"
+      ".log stderr\nselect varve_time('1970-01-01 01:01+01'), varve_time('30s');\n"
       "select varve_time('soon');\n");
-  EXPECT_EQ(run.out, "60000000|1783166400\n");
-  EXPECT_THAT(run.err, HasSubstr("for seconds, write 1783166400s"));
+  EXPECT_EQ(run.out, "60000000|30000000\n");
+  EXPECT_THAT(run.err, HasSubstr("write '30s ago'"));
   EXPECT_THAT(run.err, HasSubstr("varve_time('soon'): not a time"));
 }
 

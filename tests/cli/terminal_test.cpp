@@ -154,13 +154,13 @@ TEST_F(UserOutput, ADirectoryNameNeverBecomesAFile) {
   EXPECT_EQ(run_real({"backup", store_, "-o", out}).exit_code, 0);
 }
 
-TEST_F(UserOutput, FormulasInCsvAreDefusedOrWarnedOfOnce) {
+TEST_F(UserOutput, FormulasInCsvAreDefused) {
   for (std::vector<std::string> words :
        {std::vector<std::string>{"export", store_, "--to", "csv", "--columns", "rkey"},
         {"sql", store_, "--csv", "select rkey from log"}}) {
     const RunResult plain = run_real(words);
-    EXPECT_THAT(plain.out, HasSubstr("\r\n=1+1\r\n\"-a,"));
-    EXPECT_THAT(lines_of(plain.err), testing::ElementsAre(HasSubstr("--spreadsheet")));
+    EXPECT_THAT(plain.out, HasSubstr("\r\n'=1+1\r\n\"-a,"));
+    EXPECT_THAT(lines_of(plain.err), testing::ElementsAre(HasSubstr("--verbatim")));
     words.emplace_back("--spreadsheet");
     const RunResult defused = run_real(words);
     EXPECT_THAT(defused.out, HasSubstr("\r\n'=1+1\r\n\"'-a,"));
@@ -193,9 +193,9 @@ TEST_F(UserOutput, JsonEscapesUnicodeControlsOnlyForATerminal) {
   }
 }
 
-TEST_F(UserOutput, ATimeInSecondsGetsAWarningUnlessItsUnitIsGiven) {
+TEST_F(UserOutput, ATimeInSecondsIsRefusedUnlessItsUnitIsGiven) {
   const RunResult bare = run_real({"cat", store_, "--until", "1790000000"});
-  EXPECT_EQ(bare.out, "");
+  EXPECT_EQ(bare.exit_code, 64);
   EXPECT_THAT(bare.err, HasSubstr("for seconds, write 1790000000s"));
   const RunResult with_unit = run_real({"cat", store_, "--until", "1790000000s"});
   EXPECT_EQ(lines_of(with_unit.out).size(), 2U);

@@ -18,7 +18,7 @@ SOME = "Options of some commands"
 REMOTE_OPTIONS = ("--api-key-file", "--ca-file")
 PLAIN_STORE = ("file or directory", "store to serve", "a tay store", "an existing store")
 # These mean the same in every command, although the wording of the help differs.
-ALIKE = (*REMOTE_OPTIONS, "--bom", "--json", "--partial", "--spreadsheet")
+ALIKE = (*REMOTE_OPTIONS, "--bom", "--json", "--partial", "--spreadsheet", "--verbatim")
 HEAD = """This page lists every command and option. `varve COMMAND --help-all` and the man pages
 also describe each command at length, with examples. `STORE` is the file or directory of a store.
 An option that several commands share is [described once](#shared-options), after the commands,

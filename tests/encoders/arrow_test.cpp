@@ -228,11 +228,13 @@ TEST(Arrow, EachFixtureReadsBackAsItsScanGivesIt) {
       ScanRequest request;
       request.face = face;
       request.threads = 2;
+      request.partial = true;
       const ArrowRows expected = scanned(*view, request);
       const ArrowRows actual = imported(view, request);
       ASSERT_EQ(actual.rows, expected.rows);
       ASSERT_EQ(actual.findings, expected.findings);
-      ASSERT_EQ(actual.error, expected.error);
+      ASSERT_EQ(actual.error.empty(), expected.error.empty()) << actual.error;
+      ASSERT_TRUE(actual.error.starts_with(expected.error)) << actual.error;  // and then advice
       const fs::path below = fs::relative(entry.path(), shared_path("fixtures"));
       rows_of_format[below.begin()->string()] += actual.rows.size();
     }

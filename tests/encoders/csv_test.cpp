@@ -40,8 +40,8 @@ TEST(Csv, WritesNumbersOfEveryLength) {
 // One odd value among plain ones, of every length around that of a short field.
 TEST(Csv, FindsTheOneTextThatIsNotPlain) {
   const Schema schema{{{.name = "t", .nullable = true}, {.name = "d", .repeated_text = true}}};
-  for (const std::string_view odd :
-       {"plain", "a,b", "a\"b", "a\nb", "a\rb", "=1", "-1", "\t", " =1", " a"}) {
+  for (const std::string_view odd : {"plain", "a,b", "a\"b", "a\nb", "a\rb", "=1", "-1", "\t",
+                                     " =1", " a", "a;b", "a\tb", "@a(1)"}) {
     for (const std::size_t place : {0U, 70U, 149U}) {
       Dictionary texts;
       std::vector<std::uint8_t> codes;
@@ -56,8 +56,9 @@ TEST(Csv, FindsTheOneTextThatIsNotPlain) {
                           validity.data()};
       batch.columns[1] = {
           .layout = Column::Layout::dictionary8, .values = codes.data(), .dictionary = &texts};
-      for (const bool spreadsheet : {false, true}) {
-        const output::FormulaGuard guard(spreadsheet);
+      using enum output::MarkedFields;
+      for (const auto marked : {none, formulas, signs}) {
+        const output::FormulaGuard guard(marked);
         std::string expected;
         for (std::size_t row = 0; row < batch.rows; ++row) {
           if (!batch.columns[0].is_null(row)) {
@@ -66,10 +67,11 @@ TEST(Csv, FindsTheOneTextThatIsNotPlain) {
           guard.append_text(expected += ',', texts.at(codes[row]));
           expected += "\r\n";
         }
-        const output::CsvRenderer renderer(schema, {0, 1}, spreadsheet);
+        const output::CsvRenderer renderer(schema, {0, 1}, marked);
         renderer.map(batch);
         EXPECT_EQ(batch.mapped, expected) << odd << " at " << place;
-        EXPECT_EQ(renderer.wrote_formula(), guard.wrote_formula()) << odd << " at " << place;
+        EXPECT_EQ(renderer.count_changed_fields(batch) != 0, guard.changes_unasked(odd))
+            << odd << " at " << place;
       }
     }
   }

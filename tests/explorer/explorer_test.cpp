@@ -64,9 +64,8 @@ class ExplorerOfJss : public testing::Test {
   std::unique_ptr<serve::Explorer> explorer_;
 };
 
-TEST_F(ExplorerOfJss, WarnsOfATimeThatLooksLikeSeconds) {
-  EXPECT_THAT(records({{"since", "1783000000"}}).at("/warnings/0"),
-              testing::HasSubstr("for seconds, write 1783000000s"));
+TEST_F(ExplorerOfJss, WarnsOfATimeThatLooksLikeAnAge) {
+  EXPECT_THAT(records({{"since", "30s"}}).at("/warnings/0"), testing::HasSubstr("write '30s ago'"));
   const Told page = records({{"since", "1783000000.000094s"}, {"until", "2027-01-01 12:00"}});
   EXPECT_EQ(page.size("/warnings"), 0U);
   EXPECT_THAT(seqs(page), testing::ElementsAre("95"));

@@ -179,7 +179,7 @@ class Dataset(ChangingArchive):
             for night in range(6) if FULL else (0, 1, 4):
                 self.churn(chance, seal=True)
                 columns = "uri,seq,text" + (",langs,cid" if night > 3 else "")
-                self.export("--columns", columns, *(["--active-only"] if night else []))
+                self.export("--columns", columns, "--active-only" if night else "--include-hidden")
                 self.assertEqual(self.rows(), self.model(active_only=night > 0), (seed, night))
                 if night:
                     self.expire()
@@ -232,15 +232,39 @@ class Dataset(ChangingArchive):
         self.assertEqual(self.rows(), self.model(active_only=True))
         self.assertFalse((self.home / "lake.hidden").exists())
         self.export("--active-only", "--hidden-dir", self.home / "lake/inside", code=64)
-        self.export("--hidden-dir", self.home / "private", code=64)
+        self.export("--include-hidden", "--hidden-dir", self.home / "private", code=64)
 
-    def test_a_run_that_skips_the_deletions_says_so_and_so_does_their_expiry(self):
+    def nightly(self, *more):
+        options = "--table", "posts", "--partition-by", "day", "-o", self.home / "lake"
+        return run("export", self.feed, *options, *more).stderr
+
+    def test_a_new_dataset_of_a_live_table_needs_no_option(self):
+        self.append(commit(0, 0), commit(1, 0), commit(2, 0), status(0, "takendown"))
+        for events in ([], [status(0), status(1, "deactivated"), commit(2, 0, kind="delete")]):
+            self.append(*events)
+            self.assertNotIn("warning", self.nightly())
+            self.assertEqual(self.rows(), self.model(active_only=True))
+
+    def test_a_dataset_with_hidden_accounts_keeps_them_until_it_is_told(self):
+        self.append(commit(0, 0), commit(1, 0), status(0, "takendown"))
+        self.assertNotIn("warning", self.nightly("--include-hidden"))
+        self.append(commit(0, 1))
+        self.assertIn("--active-only", self.nightly())
+        self.assertEqual(self.rows(), self.model())
+        self.nightly("--active-only")
+        self.assertNotIn("warning", self.nightly())
+        self.assertEqual(self.rows(), self.model(active_only=True))
+
+    def test_deletions_that_expired_before_any_run_applied_them_are_reported(self):
         self.append(commit(0, 0), seal=True)
         self.assertNotIn("warning", self.export(table="log"))
         self.append(commit(0, 0, kind="delete"), seal=True)
         self.append(commit(0, 1))
-        options = "--table", "log", "--partition-by", "day", "-o", self.home / "lake"
-        self.assertIn("had --apply-deletes", run("export", self.feed, *options).stderr)
+        # As after a run that was killed between its new rows and its deletions.
+        (place,) = (self.home / "lake").glob("_varve.deletes.*")
+        aside = place.rename(self.home / place.name)
+        run("export", self.feed, "--table", "log", "--partition-by", "day", "-o", place.parent)
+        aside.rename(place)
         self.expire()
         self.expire()
         self.assertIn("from seq 2 to 2 were removed", self.export(table="log"))
@@ -249,8 +273,9 @@ class Dataset(ChangingArchive):
     def test_a_recorders_gap_may_hide_deletions(self):
         self.append(commit(0, 0), commit(0, 1) | {"seq": 9})
         (self.feed / "varve-gaps.jsonl").write_text('{"first":2,"last":8,"source":"x"}\n')
-        for _ in range(2):
-            self.assertIn("may still contain deleted records", self.export())
+        self.assertIn("--allow-gap", self.export(code=2))
+        for more in (["--allow-gap"], []):
+            self.assertIn("may still contain deleted records", self.export(*more))
 
     def test_it_gains_the_new_property_of_a_lexicon(self):
         def export(names, code=0):

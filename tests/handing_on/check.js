@@ -37,6 +37,7 @@ async function columns(store, table) {
 async function checkArrow(store, table, wanted, names) {
   const where = `arrow of ${table} of ${store}`;
   const words = ["export", "--to", "arrow", "--face", table, "--columns", names, store];
+  if (table === "log") words.push("--partial");  // as `cat` reads it
   const { code, out, err } = await run(varve, words);
   assert.strictEqual(code, wanted.code, `${where}: ${err}`);
   assert.strictEqual(err, wanted.err, where);
@@ -52,7 +53,7 @@ async function checkParquet(store, table, wanted, names) {
   const where = `parquet of ${table} of ${store}`;
   const file = path.join(scratch, `${files++}.parquet`);
   const words = ["export", "--to", "parquet", "--force", "--face", table, "--columns", names];
-  words.push("--row-group", "2000");
+  words.push("--row-group", "2000", ...(table === "log" ? ["--partial"] : []));
   const { code, err } = await run(varve, [...words, "-o", file, store]);
   assert.strictEqual(code, wanted.code, `${where}: ${err}`);
   assert.strictEqual(err, wanted.err, where);

@@ -125,7 +125,8 @@ def check_damaged(varve, server, store):
     segment = sorted(hurt.iterdir())[0]
     subprocess.run([sys.executable, str(ORACLE / "hurt.py"), str(segment), "flip 90000.1", "-o",
                     str(segment)], check=True, stdout=subprocess.DEVNULL)
-    run = load(varve, server, hurt, "--table", "hurt", "--create")
+    expect(load(varve, server, hurt, "--table", "hurt", "--create").returncode, 2, "a stopped load")
+    run = load(varve, server, hurt, "--table", "hurt", "--create", "--allow-gap")
     expect(run.returncode, 2, "the exit code of a damaged store")
     expect(server.ask(SUMS.format("hurt")), sums_of_cat(varve, hurt), "what is left of it")
 

@@ -255,12 +255,12 @@ class Files(unittest.TestCase):
         run("sql", PATH, "select 1", "--csv", "--force", "-o", segment, code=None)
         self.assertEqual(segment.read_bytes(), before)
 
-    def test_damage_is_reported_and_a_strict_result_withheld(self):
+    def test_only_a_partial_result_is_written_after_damage(self):
         path, out = archive([commit(0, n) for n in range(30)]), scratch() / "n.csv"
         content = bytearray((segment := path / "seg_0000000000.jss").read_bytes())
         content[300] ^= 1
         segment.write_bytes(content)
-        for more in ((), ("--strict", "--force")):
+        for more in (("--partial",), ("--force",), ("--partial", "--strict", "--force")):
             run("sql", path, "select count(seq) n from log", "-o", out, *more, code=2)
             self.assertEqual(out.read_text("ascii"), "n\n10\n")
 

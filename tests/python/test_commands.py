@@ -74,10 +74,10 @@ class Sql(CommandTest):
         for store in (varve.open(self.damaged()), varve.open(self.holed())):
             for engine in ENGINES:
                 with self.assertWarns(varve.DamageWarning):
-                    result = store.sql(statement, engine=engine)
+                    result = store.sql(statement, engine=engine, partial=True)
                 self.assertLess(result.rows[0][0], EVENTS)
                 self.assertTrue(result.findings)
-                self.assertRaises(varve.Error, store.sql, statement, engine=engine, strict=True)
+                self.assertRaises(varve.Error, store.sql, statement, engine=engine)
 
     def test_mistakes_are_refused(self) -> None:
         for engine in ENGINES:
@@ -87,7 +87,7 @@ class Sql(CommandTest):
         self.assertRaisesRegex(ValueError, "engine", STORE.sql, "select 1", engine="other")
         self.assertRaisesRegex(ValueError, "duckdb", STORE.sql, "select 1", allow_read=".")
         self.assertRaisesRegex(TypeError, "WHERE", STORE.sql, "select 1", did=[])
-        self.assertWarnsRegex(UserWarning, "seconds", STORE.sql, "select varve_time(1783166400)")
+        self.assertRaisesRegex(varve.Error, "seconds", STORE.sql, "select varve_time(1783166400)")
 
     @unittest.skipUnless("duckdb" in ENGINES, "DuckDB's library is absent")
     def test_duckdb_reads_only_the_files_that_are_allowed(self) -> None:

@@ -101,8 +101,8 @@ class Follow(ArchiveTest):
         with self.assertWarnsRegex(varve.DamageWarning, "records 11 to"):
             self.assertEqual(drain(path, cursor=cursor, allow_gap=True)[0][-1], EVENTS)
         damaged = self.damaged()
-        self.assertWarns(varve.DamageWarning, drain, damaged)
-        self.assertRaises(varve.Error, drain, damaged, strict=True)
+        self.assertWarns(varve.DamageWarning, drain, damaged, allow_gap=True)
+        self.assertRaisesRegex(varve.Error, "allow_gap=True", drain, damaged)
 
     def test_what_cannot_apply_is_refused(self):
         self.assertRaisesRegex(varve.Error, "not a cursor", drain, ARCHIVE, cursor="17")

@@ -37,6 +37,9 @@ class Identifiers(unittest.TestCase):
             ("posts where did", uri(1, 0)),
             ("posts where did", f"@{did(1)}"),
             ("posts where did", f" {did(1)} "),
+            ("posts where uri", f" {uri(1, 0)}"),
+            ("likes where subject_uri", f"{uri(1, 0)} "),
+            ("likes where subject_uri", f"{uri(1, 0)}\r\n"),
         ]:
             for engine in ENGINES:
                 with self.subTest(typed, engine=engine):

@@ -41,6 +41,7 @@ ANY_FORMAT: dict[str, object] = {
 SELECTING = ANY_FORMAT | {
     "active-only": None,
     "collection": "org.example.other",
+    "include-hidden": None,
     "did": did(0),
     "kind": "update",
     "partition": "0/97",
@@ -62,28 +63,29 @@ FORMAT_OPTIONS: dict[str, dict[str, object]] = {
         "schedules": None,
     },
 }
-SETTINGS = "active-only from numbers generation world full schedules".split()
+SETTINGS = "active-only include-hidden from numbers generation world full schedules".split()
 SHAPING = {
     "columns": "seq",
     "int64": "string",
     "payload": "hex",
     "spreadsheet": None,
+    "verbatim": None,
     "bom": None,
     "row-group": 1,
     "batch": 1,
-    "allow-gap": None,
     "apply-deletes": None,
     "create": None,
     "key": "seq",
     "url": "unused",
 }
 VALUES = SELECTING | SHAPING | dict(collections.ChainMap(*FORMAT_OPTIONS.values()))
-# These choose the reader, the table, resources or the order of a state, or matter only for damage.
+# These choose the reader, the table, resources or the order of a state, or matter only for damage
+# or gaps.
 OTHERS = """to output force resume face table source-table partition-by engine csv json plan lexicon
 allow-read strict partial unordered scratch-dir threads max-memory max-findings format progress
 color help help-all ca-file api-key-file passphrase-file key-file dialect payload-budget
 directory-entries event-depth event-nodes event-bytes retained-jobs retained-bytes
-retained-nodes duckdb-memory param hidden-dir""".split()
+retained-nodes allow-gap duckdb-memory param hidden-dir""".split()
 EVENTS = [
     event
     for n in range(3)
@@ -205,12 +207,15 @@ class Options(unittest.TestCase):
             self.assertEqual(reader(table, ""), plain, "any option would seem to have an effect")
             step = len(tables) * (3 if form in BY_DUCKDB else 1)
             for option in options if FULL else sorted(options)[turn::step]:
-                if option == "spreadsheet" and form == "csv" and "posts" not in table:
+                if option in ("spreadsheet", "verbatim") and form == "csv" and "posts" not in table:
                     continue  # only a post has a formula
+                is_live = table == "state" or table in COLLECTIONS
+                if option == ("active-only" if is_live else "include-hidden"):
+                    continue  # the table's default; see test_hidden.py
                 with self.subTest(option, form=form, table=table, store=store.name):
                     outcome = reader(table, option)
                     self.assertNotEqual(outcome, plain)
-                    if option in ("did", "active-only") and table != "segments":
+                    if option in ("did", "active-only", "include-hidden") and table != "segments":
                         self.assertIsNot(outcome, TOLD)
 
     def test_every_option_is_listed_or_refused(self) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""The queries of a public page, with --active-only or a join: their rows, and what they read.
+"""The queries of a public page, which omit hidden accounts: their rows, and what they read.
 
 VARVE_QUERY_SEEDS=N compares the answers on N archives.
 """
@@ -114,10 +114,10 @@ class Cost(unittest.TestCase):
             (f"select max(seq) seq from profiles where did = (select did {one})", [51], 12),
             (f"select (select max(seq) from profiles f where f.did = p.did) seq {one}", [51], 12),
             (f"select max(f.seq) seq {parent}", [51], 22),
-            (f"select a.seq {newest}", [3], 12),
             (JOINED.replace(ROOT, address(0, 101)).replace("join", "left join"), [], 8),
         ]
         self.check("duckdb", questions)
+        self.check("duckdb", [(f"select a.seq {newest}", [3], 12)], "--include-hidden")
 
     def test_an_index_without_profiles_serves_until_it_is_rebuilt(self):
         path = indexed(self.plain[3000])
@@ -129,8 +129,6 @@ class Cost(unittest.TestCase):
         self.assertEqual(printed("verify", "--json", path)[0]["findings"], [])
         found, slow = cost_of("sql", "--json", path, JOINED)
         self.assertEqual(found, [5, 51])
-        _, newest = cost_of("sql", "--json", path, "--active-only", NEWEST.format("posts", 5))
-        self.assertLess(newest, slow / 4)
         run("index", path)
         self.assertLess(cost_of("sql", "--json", path, JOINED)[1], slow / 4)
 
@@ -139,10 +137,12 @@ class Cost(unittest.TestCase):
         with min(path.glob("*.jss")).open("r+b") as file:
             file.seek(1000)
             file.write(b"damage")
-        words = "sql", "--json", "--active-only", path, NEWEST.format("posts", 1)
+        words = "sql", "--json", path, NEWEST.format("posts", 1)
+        self.assertEqual(run(*words).stdout, '{"seq":2999}\n')  # the index has the status
+        run("index", "--remove", path)
         self.assertNotIn('"seq"', run(*words, code=2).stdout)
         self.assertEqual(run(*words, "--partial", code=2).stdout, '{"seq":3000}\n')
-        run("sql", "--active-only", path, "select 1 from log where seq > 2990 limit 1", code=2)
+        run("sql", "--active-only", path, "select 1 from log where seq > 2999 limit 1", code=2)
 
 
 # {few} selects some posts. The later statements need rows that match none of them.
@@ -206,7 +206,7 @@ class Answers(unittest.TestCase):
             run("sql", path, "--active-only", NEWEST.format(table, 21), code=2)
         words = "export", "--to", "jsonl", path, "--active-only", "--limit"
         self.assertEqual(cost_of(*words, 20)[0], list(range(1, 21)))
-        self.assertEqual(run(*words, 21, code=2).stdout.count("\n"), 21)
+        self.assertEqual(run(*words, 21, code=2).stdout.count("\n"), 20)
 
     def test_active_only_hides_the_same_rows_however_far_it_reads(self):
         for seed in SEEDS:

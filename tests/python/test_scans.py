@@ -72,13 +72,13 @@ class Arguments(ArchiveTest):
 class Damage(ArchiveTest):
     def test_lost_rows_warn_at_the_line_of_the_caller(self):
         with self.assertWarnsRegex(varve.DamageWarning, "seg_0000000001.jss") as caught:
-            rows = list(varve.open(self.damaged()).log())
+            rows = list(varve.open(self.damaged()).log(partial=True))
         self.assertEqual((len(rows), caught.filename), (EVENTS - 128, __file__))
 
-    def test_a_strict_scan_raises_before_the_rows_after_the_damage(self):
+    def test_a_scan_raises_before_the_rows_after_the_damage(self):
         rows = []
         with self.assertRaises(varve.Error) as caught:
-            rows.extend(varve.open(self.damaged()).log(strict=True))
+            rows.extend(varve.open(self.damaged()).log())
         self.assertEqual((caught.exception.code, caught.exception.exit_code), ("damaged", 2))
         self.assertEqual(rows, [row for row in ROWS if row["at"]["segment"].endswith("0.jss")])
         self.assertEqual(pickle.loads(pickle.dumps(caught.exception)).code, "damaged")
@@ -90,7 +90,7 @@ class Damage(ArchiveTest):
         self.assertEqual(list(varve.open(path).log(strict=True)), ROWS)
 
     def test_a_missing_segment_is_reported(self):
-        scan = varve.open(self.holed()).log()
+        scan = varve.open(self.holed()).log(partial=True)
         self.assertWarnsRegex(varve.DamageWarning, "segment-gap", list, scan)
         self.assertWarnsRegex(varve.DamageWarning, "segment-gap", scan.partitions)
         with self.assertWarns(varve.DamageWarning):
@@ -113,25 +113,25 @@ class Damage(ArchiveTest):
         self.assertEqual(file.read_bytes(), b"seq\r\n1\r\n2\r\n")
         self.assertRaisesRegex(varve.Error, "already exists", scan.export, file)
         self.assertRaises(TypeError, scan.export, file, overwrite=True)
-        damaged = varve.open(self.damaged()).log()
+        damaged = varve.open(self.damaged()).log(partial=True)
         self.assertWarns(varve.DamageWarning, damaged.export, file, force=True)
 
     def test_an_overlapping_segment_is_reported_by_partitions(self):
         path = self.copy()
         shutil.copy(path / "seg_0000000000.jss", path / "seg_0000000002.jss")
         with self.assertRaisesRegex(varve.Error, "segment-overlap"):
-            varve.open(path).log(strict=True).partitions()
+            varve.open(path).log().partitions()
 
     def test_only_the_damaged_partition_reports(self):
         with self.assertWarns(varve.DamageWarning) as caught:
-            rows = joined(varve.open(self.damaged()).log().partitions(12))
+            rows = joined(varve.open(self.damaged()).log(partial=True).partitions(12))
         self.assertEqual((len(rows), len(caught.warnings)), (EVENTS - 128, 1))
 
     def test_a_segment_without_readable_rows_is_still_reported(self):
         path = self.copy()
         os.truncate(path / "seg_0000000001.jss", 100)
         with self.assertWarns(varve.DamageWarning):
-            joined(varve.open(path).log().partitions())
+            joined(varve.open(path).log(partial=True).partitions())
 
 
 class Partitions(ArchiveTest):

@@ -249,7 +249,7 @@ class Tables(ArchiveTest):
         self.assertEqual(self.duckdb(ARCHIVE, "--kind", "sync", count), syncs)
         (damaged / "seg_0000000001.jss").unlink()
         self.duckdb(damaged, count, code=2)
-        self.assertWarns(varve.DamageWarning, varve.open(damaged).log().count)
+        self.assertRaises(varve.Error, varve.open(damaged).log().count)
 
     def test_duckdb_lists_explains_and_pivots(self):
         path = self.archive(self.posts(ODD_POSTS))

@@ -217,7 +217,7 @@ class Reading(Scratch):
             self.assertEqual(numbers(reverse=True, limit=2), [5, 4])
             self.assertEqual(numbers(since=datetime.datetime(2100, 1, 1, tzinfo=utc)), [])
             self.assertEqual(numbers(since="2100-01-01 00:00+00"), [])
-            self.assertWarnsRegex(UserWarning, "for seconds", store.log, since=1790000000)
+            self.assertRaisesRegex(ValueError, "for seconds", store.log, since=1790000000)
             self.assertRaises(ValueError, store.log, since="some day")
             self.assertEqual(numbers(until=datetime.datetime(2100, 1, 1, tzinfo=utc)),
                              [1, 2, 3, 4, 5])

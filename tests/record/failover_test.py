@@ -71,7 +71,7 @@ class Recording(RecordTest):
         """Starts a recorder, and waits until it has the row."""
         recorder: Process = self.start("record", url, self.copy, "--metrics", "127.0.0.1:0",
                                        *options)
-        follower = self.start("follow", self.copy)
+        follower = self.start("follow", self.copy, "--allow-gap")
         text = f'"witnessed_at":{last["witnessed_at"]}'
         wait_until(lambda: text in follower.output() or recorder.check_running(), "the last row")
         return recorder

@@ -24,7 +24,8 @@ UNSEALED = ("--seal-age", "7d", *IDLE)
 
 
 def live(archive: pathlib.Path, *options: str) -> dict[tuple[str, str, str], Any]:
-    records = map(json.loads, varve("state", archive, *options).stdout.splitlines())
+    options = options or ("--include-hidden",)
+    records = map(json.loads, varve("state", archive, "--allow-gap", *options).stdout.splitlines())
     return {(one["did"], one["collection"], one["rkey"]): one["record"] for one in records}
 
 
@@ -333,6 +334,20 @@ class Refetches(Network):
         self.record(url, "--refetch", "gaps", *IDLE)
         self.assertEqual(live(self.copy), live(self.source))
         self.assertNotIn("has lost", self.record(url, *IDLE)["log"])
+
+    def test_a_gap_opens_again_if_its_refetch_is_lost_with_the_note(self) -> None:
+        rows = [row(0, 10), row(1, 1000), row(2, 2000), row(3, 10_000)]
+        url = self.host("source", rows[:3], rows[3:]).url
+        self.record_except(rows, (900, 1100))
+        varve("seal", self.copy)
+        self.record(url, "--refetch", "gaps", *UNSEALED)
+        segments(self.copy)[-1].unlink()
+        (self.copy / "varve-record.json").unlink()
+        self.assertIn("open again", self.record(url, *IDLE)["log"])
+        self.assertNotIn('"refetched', (self.copy / "varve-gaps.jsonl").read_text())
+        self.record(url, "--refetch", "gaps", *IDLE)
+        self.assertEqual(live(self.copy), live(self.source))
+        self.assertNotIn("open again", self.record(url, *IDLE)["log"])
 
     def test_a_last_frame_without_its_start_needs_a_salvage_and_is_fetched_again(self) -> None:
         url = self.host("source", [row(0, 10)], [row(1, 20)]).url

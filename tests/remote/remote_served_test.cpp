@@ -106,15 +106,19 @@ TEST_F(RemoteServed, EveryReaderNamesARecordedGapInItsRange) {
     SCOPED_TRACE(gap.json().text());
     std::filesystem::remove(archive_ / jss::k_gaps_note_name);
     ASSERT_TRUE(jss::record_gap(*directory, gap, "seg_0000000000.jss"));
-    for (const char* const verb : {"cat", "verify", "info", "state", "plan"}) {
+    for (const char* const verb : {"cat", "verify", "info", "plan"}) {
       names_gap({verb}, true);
     }
-    names_gap({"state", "--collection", "app.bsky.feed.post"}, true);
-    names_gap({"export", "--resume", "-o", output}, true);
+    EXPECT_EQ(varve::test::run_tool({"state", server_.url()}).exit_code, 2);
+    names_gap({"state", "--allow-gap"}, true);
+    names_gap({"state", "--allow-gap", "--collection", "app.bsky.feed.post"}, true);
+    names_gap({"export", "--resume", "--allow-gap", "-o", output}, true);
     names_gap({"cat", "--plan"}, true);
     names_gap({"cat", "--seq", "750..760"}, true);
     names_gap({"cat", "--seq", "..699"}, !gap.first);
     names_gap({"cat", "--seq", "1300.."}, !gap.first && !gap.since_us);
+    ASSERT_TRUE(jss::set_gap_states(*directory, {{gap.id(), model::Gap::State::accepted}}));
+    EXPECT_EQ(varve::test::run_tool({"state", server_.url()}).exit_code, 0);
   }
 }
 

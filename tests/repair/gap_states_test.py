@@ -20,7 +20,8 @@ class GapStates(RepairTest):
         return json.loads(self.varve("gaps", self.store, "--json", *words).stdout)["gaps"]
 
     def warnings(self):
-        said = {verb: self.varve(verb, self.store) for verb in ("verify", "info", "state", "cat")}
+        verbs = ("verify", "info", "state", "cat")
+        said = {verb: self.varve(verb, self.store, expect=None) for verb in verbs}
         return [verb for verb, done in said.items() if "missing" in done.stdout + done.stderr]
 
     def test_only_readers_of_the_log_name_an_accepted_gap(self):
@@ -28,10 +29,11 @@ class GapStates(RepairTest):
         self.assertEqual((gap["origin"], gap["state"]), ("salvage", "open"))
         self.gaps("--accept", gap["id"], "--dry-run")
         self.assertEqual(self.warnings(), ["verify", "info", "state", "cat"])
+        self.varve("state", self.store, expect=2)
         self.gaps("--accept", gap["id"])
         self.assertEqual(self.gaps(), [gap | {"state": "accepted"}])
         self.assertEqual(self.warnings(), ["cat"])
-        self.varve("follow", self.store, "--from", 1, "--idle-exit", 0, expect=2)
+        self.varve("follow", self.store, "--from", 1, "--idle-exit", 0)
 
     def test_verify_is_quiet_once_a_missing_segment_is_accepted(self):
         store = self.work / "holed"

@@ -142,7 +142,8 @@ class StoreTest(unittest.TestCase):
 
     def records_in(self, kind: str, store: Path) -> set[int]:
         hashed = ["--payload", "sha256"] if kind == "kladde" else []
-        state = self.varve("state", store, *hashed).stdout
+        lacking = ["--allow-gap"] if kind == "jss" else []
+        state = self.varve("state", store, *hashed, *lacking).stdout
         if hashed:
             return {number for number in range(100)
                     if hashlib.sha256(text_of(number, 3000).encode()).hexdigest() in state}

@@ -105,7 +105,8 @@ TEST_F(LostRows, ASalvagedArchiveListsWhatItLacks) {
     EXPECT_THAT(result.out, HasSubstr("records 7 to 9"));
   }
   EXPECT_EQ(run_tool({"state", path_}).exit_code, 2);
-  const RunResult accepted = run_tool({"state", salvaged});
+  EXPECT_EQ(run_tool({"state", salvaged}).exit_code, 2);
+  const RunResult accepted = run_tool({"state", "--allow-gap", salvaged});
   EXPECT_EQ(accepted.exit_code, 0);
   EXPECT_THAT(accepted.err, HasSubstr("records 7 to 9"));
 }

@@ -10,6 +10,7 @@
 #include "engine/state_order.hpp"
 #include "model/table_options.hpp"
 #include "store/backup/backup_directory.hpp"
+#include "store/complete_scan.hpp"
 #include "store/get.hpp"
 #include "store/output_place.hpp"
 #include "store/repair/salvage.hpp"
@@ -170,7 +171,7 @@ varve_code varve_parse_time(const char* text, int64_t* microseconds, char** warn
     VARVE_TRY(c::require(text != nullptr && microseconds != nullptr, "text and microseconds"));
     const auto time = base::parse_typed_time(text, io::system_environment().now_us());
     if (!time) {
-      return fail(ErrorCode::invalid_argument, "time", std::string(base::k_time_forms));
+      return fail(ErrorCode::invalid_argument, "time", base::time_refusal(text));
     }
     if (warning != nullptr && !time->warning.empty()) {
       *warning = c::copy_text(time->warning);
@@ -232,8 +233,12 @@ varve_code varve_get(varve_store* store, const char* key, const varve_get_option
     VARVE_ASSIGN(const RenderOptions render,
                  render_options(options.payload, store->options.options));
     c::CallbackFindings findings(finding, user);
+    auto found =
+        store::get_completely(*store->view, store->at.path, key, render,
+                              store->options.options.contains(model::k_allow_gap_option), findings);
     VARVE_ASSIGN(const GetResult result,
-                 reopen_if_changed(*store, store::get(*store->view, key, render, findings)));
+                 reopen_if_changed(*store, store::with_option_names(
+                                               std::move(found), store::k_library_option_names)));
     std::unique_ptr<char, decltype(&varve_text_free)> raw(nullptr, varve_text_free);
     if (bytes != nullptr && result.raw) {
       raw.reset(c::copy_text(*result.raw));
@@ -281,7 +286,10 @@ varve_code varve_scan(varve_store* store, const varve_scan_options* given, varve
     CallbackRecords records(*store->view, request.face, render, record, user);
     c::CallbackFindings findings(finding, user);
     VARVE_ASSIGN(const ScanSummary done,
-                 reopen_if_changed(*store, store->view->scan(request, records, findings)));
+                 reopen_if_changed(*store, store::with_option_names(
+                                               store::scan_completely(*store->view, store->at.path,
+                                                                      request, records, findings),
+                                               store::k_library_option_names)));
     if (summary != nullptr) {
       *summary = {records.rows(), static_cast<varve_verdict>(done.verdict)};
     }

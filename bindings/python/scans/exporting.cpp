@@ -57,6 +57,7 @@ void define_export_options(py::module_& module) {
       .def_readwrite("allow_gap", &Options::allow_gap)
       .def_readwrite("payload", &Options::payload)
       .def_readwrite("spreadsheet", &Options::spreadsheet)
+      .def_readwrite("verbatim", &Options::verbatim)
       .def_readwrite("bom", &Options::bom)
       .def_readwrite("row_group", &Options::row_group)
       .def_readwrite("partition_by", &Options::partition_by)

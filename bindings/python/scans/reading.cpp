@@ -19,6 +19,7 @@
 #include "jss/payload/marker_body.hpp"
 #include "model/index_hints.hpp"
 #include "model/table_names.hpp"
+#include "model/table_options.hpp"
 #include "query/store_tables.hpp"
 #include "store/get.hpp"
 #include "store/row_stream.hpp"
@@ -125,9 +126,12 @@ class Store {
     return columns;
   }
   // The document, and the raw bytes if there are any.
-  auto get(const std::string& key, const std::string& payload, SharedFindings& findings) const {
+  auto get(const std::string& key, const std::string& payload, bool allow_gap,
+           SharedFindings& findings) const {
+    const auto& options = views_.source().open.options;
     GetResult result = unwrap(
-        store::get(*open(), key, render_of(payload, views_.source().open.options), findings));
+        store::get_completely(*open(), path(), key, render_of(payload, options),
+                              allow_gap || options.contains(model::k_allow_gap_option), findings));
     return std::pair(RawText{result.document.text()},
                      result.raw ? std::optional(RawText{*std::move(result.raw)}) : std::nullopt);
   }
@@ -274,7 +278,11 @@ class LineScan {
       columns_ = unwrap(output::arrow_layout(view_->schema(face_), request.columns));
     }
     if (!arguments.selects_nothing()) {
-      scan_ = std::make_unique<store::RowStream>(view_, std::move(request));
+      scan_ = std::make_unique<store::RowStream>(
+          [view = view_, path = store.path(), request = std::move(request)](BatchSink& sink,
+                                                                            FindingSink& met) {
+            return store::scan_completely(*view, path, request, sink, met);
+          });
     }
   }
   // Empty at the end.
@@ -361,7 +369,7 @@ py::object arrow_stream(const Store& store, const ScanArguments& arguments,
         std::move(view), std::move(request), findings,
         {arguments.dictionaries ? output::ArrowText::dictionaries : output::ArrowText::plain,
          arguments.selects_nothing(), DamageReporter(findings, store.path(), arguments.strict),
-         poll_for_consumer},
+         poll_for_consumer, store.path(), k_option_names},
         stream.get()));
   }
   return as_capsule(std::move(stream));

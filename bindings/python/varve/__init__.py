@@ -10,9 +10,9 @@
         print(store.verify().verdict)
 
 Rows are what the program's `cat` and `state` print, as dicts. Options and filters of a format are
-keywords: what is `--next-seq` on the command line is `next_seq=` here. Failures are varve.Error;
-damage that a scan skips raises a DamageWarning and is listed in `findings`. Reading and writing
-release the interpreter lock."""
+keywords: what is `--next-seq` on the command line is `next_seq=` here. Failures are varve.Error,
+and so is an answer that damage or an open gap would leave incomplete. Reading and writing release
+the interpreter lock."""
 import importlib.util
 import json
 import os
@@ -181,8 +181,10 @@ class Store:
              **more):
         """Returns a Scan. `seq` is a pair of first and last number, a range or one number. `since`
         (inclusive) and `until` (exclusive) are datetimes with a time zone, dates, microseconds
-        since 1970, or text as `--since` takes it ("1h ago"). With `strict`, damage raises an
-        exception instead of a DamageWarning. Other keywords are the format's filters and options;
+        since 1970, or text as `--since` takes it ("1h ago"). Damage raises varve.Error,
+        and so does an open gap of an archive unless you pass `allow_gap`. With `partial`, the scan
+        uses the intact rows, and warns of damage. With `strict`, it checks all that it reads, and
+        damage always raises. Other keywords are the format's filters and options;
         a filter takes one value or any iterable, and an empty one selects nothing. `number`
         selects records of an arena log, in the forms of `seq` or as a list."""
         if face not in ("log", "state"):
@@ -205,8 +207,8 @@ class Store:
         seconds without one. It continues at the `cursor` of an earlier batch; without one it begins
         at `start`: "now", a time or a record's number. A live table such as "posts" yields its
         changes, deletions included; a list of tables also yields the statuses and handles of
-        accounts. Records that were removed before they were read raise varve.Error, or a
-        DamageWarning with `allow_gap`. See `scan` for the filters and `columns`."""
+        accounts. Damage, an open gap, and records that were removed before they were read raise
+        varve.Error, or only warn with `allow_gap`. See `scan` for the filters and `columns`."""
         several = [] if isinstance(table, str) else list(table)
         if not table and not isinstance(table, str):
             raise ValueError("name at least one table")
@@ -221,8 +223,7 @@ class Store:
         memory. `parameters` is a sequence of values for `?`, or a mapping for `:name`.
         `engine` is "sqlite" or "duckdb"; the latter may also read the files and directories
         in `allow_read`, and has `duckdb_memory_bytes` as its limit (0 is 80 % of the memory).
-        Skipped damage raises a DamageWarning, or varve.Error with `strict`. With
-        `partial`, `state` replays the readable records even if the format rejects the log. Other
+        `partial`, `strict` and `allow_gap` are as in `scan`. Other
         keywords are the format's options. On DuckDB, Ctrl-C may wait for the statement to end."""
         if options.get("lexicon"):
             options["lexicon"] = _arguments.joined_paths(options["lexicon"])
@@ -234,14 +235,15 @@ class Store:
         """What a scan with these arguments would read and why, for formats that plan (jss)."""
         return self.scan(**arguments).plan()
 
-    def get(self, key="", payload="json", *, number: int | None = None):
+    def get(self, key="", payload="json", *, number: int | None = None, allow_gap: bool = False):
         """One record, job, allocation or document, by its key, as `varve get` prints it. In an
-        arena log, `number` finds a record by the number that `NumberedLog.append` returned."""
-        return json.loads(self._get(key, payload, number)[0])
+        arena log, `number` finds a record by the number that `NumberedLog.append` returned. The
+        lookup of a URI raises varve.Error at damage, and at an open gap unless `allow_gap`."""
+        return json.loads(self._get(key, payload, number, allow_gap)[0])
 
-    def get_bytes(self, key="", *, number: int | None = None):
+    def get_bytes(self, key="", *, number: int | None = None, allow_gap: bool = False):
         """The raw bytes of an allocation or payload, or None."""
-        return self._get(key, "json", number)[1]
+        return self._get(key, "json", number, allow_gap)[1]
 
     def value(self, path: str = "/") -> typing.Any:
         """The root value of a typed kladde file as dicts, lists, strings and numbers, or the part
@@ -261,7 +263,7 @@ class Store:
                 raise error
         return document["resolved"]
 
-    def _get(self, key, payload, number=None):
+    def _get(self, key, payload, number=None, allow_gap=False):
         if number is not None:
             if key != "":
                 raise ValueError("give either a key or a number, not both")
@@ -270,7 +272,7 @@ class Store:
             key = f"@number:{number}"
         self._last.findings = _varve.Findings()
         try:
-            return self._native.get(str(key), payload, self._last.findings)
+            return self._native.get(str(key), payload, allow_gap, self._last.findings)
         finally:
             advise(self.findings)
 

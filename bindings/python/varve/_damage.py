@@ -13,7 +13,7 @@ from ._native import Error
 
 
 class DamageWarning(UserWarning):
-    """A scan skipped damaged or missing data, so its result may lack rows."""
+    """A read with `partial` or `allow_gap` skipped damaged or missing data, so it may lack rows."""
 
 
 # Python shows a warning once per source line by default, but each incomplete result deserves one.
@@ -41,6 +41,26 @@ def first_loss(path: str | bytes, findings: Iterable[dict[str, Any]]) -> _varve.
         error.path, error.offset, error.reason = place, finding["offset"], finding["code"]
         return error
     return None
+
+
+def refuse_damage(path: str | bytes, findings: list[dict[str, Any]], option: str) -> None:
+    """Raises the first damage, where the native module does not. `option` lets the read pass it."""
+    if error := first_loss(path, (one for one in findings if one["severity"] == "error")):
+        error.args = (f"{error}; {option}=True reads the intact rows",)
+        raise error
+
+
+def refuse_open_gap(path: str, findings: list[dict[str, Any]]) -> None:
+    """Likewise for the first open gap."""
+    for finding in findings:
+        if finding.get("kind") == "open-gap":
+            error = Error(
+                f"{path}: the answer depends on an open gap, which `varve gaps` lists: "
+                f"{finding['message']}; allow_gap=True answers without those records"
+            )
+            error.code, error.exit_code = "damaged", 2
+            error.path, error.reason = path, finding["code"]
+            raise error
 
 
 def _warn_caller(text: str, category: type[Warning]) -> None:

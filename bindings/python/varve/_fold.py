@@ -6,8 +6,8 @@
 3. A record is live if its newest change is a version that no later sync or deletion of the account
    has ended.
 
-With `active_only`, each part adds its newest status of each account, as a row of kind HIDDEN or
-SHOWN. A typed table lacks the account rows, so its part is read a second time for them.
+Unless the scan includes the hidden accounts, each part adds its newest status of each account, as a
+row of kind HIDDEN or SHOWN.
 """
 
 import dataclasses
@@ -25,7 +25,7 @@ VERSIONS = ["create", "update", "create_resync"]
 ACCOUNT_ENDS = ["sync", "account"]  # account rows that are not deletions are dropped on reading
 HIDDEN, SHOWN = "hidden", "shown"
 _PATH_FILTERS = {"did", "collection", "partition"}  # they keep or drop a record's whole history
-_FOLD_OPTIONS = {"unordered", "scratch-dir", "active-only"}
+_FOLD_OPTIONS = {"unordered", "scratch-dir", "allow-gap", "active-only", "include-hidden"}
 # Each part verifies its segment's footer, so a part is at least this many times as large.
 _FOOTERS_PER_PART = 12
 
@@ -59,21 +59,21 @@ def _nullable(schema: pyarrow.Schema) -> pyarrow.Schema:
     return pyarrow.schema(field.with_nullable(True) for field in schema)
 
 
-def _account_rows(table: Scan) -> pyarrow.Table:
-    """The account rows in the same part of the archive as a scan of a typed table."""
-    filters = table._request.filters
-    kept = {name: filters[name] for name in ("did", "partition") if name in filters}
-    log = Scan(_without_options(table._source, "table", "lexicon"), table._request)
-    columns = ["did", "seq", "kind", "payload"]
-    return pyarrow.table(log._with(columns=columns, filters=kept | {"kind": ["account"]}))
+def _statuses(log: pyarrow.Table, is_table: bool) -> list[tuple[str, int, bool | None]]:
+    """The DID and the seq of each account row, and whether it hides the account."""
+    column = "kind" if is_table else "payload"
+    rows = log.select(["did", "seq", column]).filter(_of_kind(log, ["account", HIDDEN, SHOWN]))
+    return [
+        (did, seq, value == HIDDEN if is_table else _varve.hides_account(value))
+        for did, seq, value in zip(*rows.sort_by("seq").to_pydict().values(), strict=True)
+    ]
 
 
-def _with_statuses(changes: pyarrow.Table, log: pyarrow.Table) -> pyarrow.Table:
-    accounts = log.select(["did", "seq", "payload"]).filter(_of_kind(log, ["account"]))
+def _with_statuses(changes: pyarrow.Table, log: pyarrow.Table, is_table: bool) -> pyarrow.Table:
     newest = {
-        row["did"]: {"did": row["did"], "seq": row["seq"], "kind": HIDDEN if hides else SHOWN}
-        for row in accounts.sort_by("seq").to_pylist()
-        if (hides := _varve.hides_account(row["payload"])) is not None
+        did: {"did": did, "seq": seq, "kind": HIDDEN if hides else SHOWN}
+        for did, seq, hides in _statuses(log, is_table)
+        if hides is not None
     }
     schema = _nullable(changes.schema)
     statuses = pyarrow.Table.from_pylist(list(newest.values()), schema)
@@ -103,7 +103,6 @@ class Part:
     def read(self) -> pyarrow.Table:
         log = pyarrow.table(self.scan)
         is_table = bool(self.scan._source.table)
-        accounts = _account_rows(self.scan) if self.active_only and is_table else log
         # A compaction drops rows in favour of newer ones, which the other parts may not see.
         is_read = not self.scan._request.schema_only
         if is_read and _segments(self.scan)[0].get("rows") != self.sealed_rows:
@@ -115,23 +114,32 @@ class Part:
             error.code, error.exit_code, error.path = "locked", 75, path
             error.reason = "changed-while-reading"
             raise error
-        changes = _newest(log if is_table else _without_inert_markers(log), self.keys)
-        return _with_statuses(changes, accounts) if self.active_only else changes
+        if is_table:
+            changes = log.filter(pyarrow.compute.invert(_of_kind(log, [HIDDEN, SHOWN])))
+        else:
+            changes = _without_inert_markers(log)
+        changes = _newest(changes, self.keys)
+        return _with_statuses(changes, log, is_table) if self.active_only else changes
 
 
 class Fold:
     """Plans and finishes the fold of one scan."""
 
     def __init__(self, state: Scan) -> None:
+        self._state = state
         self._request = request = state._request
         source = state._source
-        self.active_only = "active-only" in request.filters | dict(source.options)
+        self.active_only = "include-hidden" not in request.filters | dict(source.options)
         self.columns: list[str] = pyarrow.table(state._with(schema_only=True)).column_names
         self.keys = ["uri"] if source.table else ["collection", "rkey"]  # within an account
         filters = {name: request.filters[name] for name in _PATH_FILTERS & set(request.filters)}
+        if state._allows_gap():
+            filters["allow-gap"] = ["1"]
         needed = ["did", *self.keys, "seq", "witnessed_at", "kind"]
         if source.table:
             filters["with-deletes"] = ["1"]
+            if self.active_only:
+                filters["with-statuses"] = ["1"]
         else:
             needed.append("payload")
         if "active-only" in dict(source.options):
@@ -144,7 +152,6 @@ class Fold:
             until_us=None,
             columns=list(dict.fromkeys([*needed, *self.columns])),
             filters=filters,
-            strict=True,  # a state is not known if any row is missing
         )
 
     @staticmethod
@@ -170,6 +177,8 @@ class Fold:
         """At most about `count` parts of the log, or one per segment."""
         if count is not None and count < 1:
             raise ValueError("count must be at least 1")
+        # A scan of no rows raises what the state refuses as a whole.
+        list(self._state._with(seq_first=2, seq_last=1))
         log, segments = self.changes, _segments(self.changes)
         total = sum(segment["bytes"] for segment in segments)
         footer = max((segment.get("footer_bytes", 0) for segment in segments), default=0)

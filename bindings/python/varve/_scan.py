@@ -130,8 +130,8 @@ def _tightest(choose: Any, *bounds: int | None) -> int | None:
 class Scan:
     """Rows of a store. Iterate for dicts, call `lines()` for JSON text, or pass the scan to
     anything that takes Arrow (`pyarrow.table(scan)`, `polars.DataFrame(scan)`). Each of these reads
-    the store again. Skipped damage raises varve.DamageWarning, or an exception if the scan is
-    strict. A scan can be pickled."""
+    the store again. Damage or an open gap raises an exception; a partial scan warns of damage with
+    a varve.DamageWarning instead. A scan can be pickled."""
 
     def __init__(self, source: Source, request: Request) -> None:
         self._source = source
@@ -173,8 +173,7 @@ class Scan:
         is_whole = not (request.filters or self._source.table or request.strict or self._hides())
         if request.face == "log" and is_whole and bounds == (None,) * len(bounds):
             if store.can_partition():
-                between = self._plan_partitions(_WHOLE_SEGMENTS)["findings"]
-                _damage.report(self._source.path, between, request.strict)
+                self._judge(self._plan_partitions(_WHOLE_SEGMENTS)["findings"])
             records = json.loads(store.info())["records"]
             if records is not None:
                 return int(records if request.limit is None else min(records, request.limit))
@@ -242,7 +241,7 @@ class Scan:
         """Writes the rows as `varve export` does: to a file, a Parquet dataset or ClickHouse.
 
         The other keywords are that command's options: force, resume, allow_gap, spreadsheet, bom,
-        row_group, batch, apply_deletes, url, table, create and ca_file. Returns a
+        verbatim, row_group, batch, apply_deletes, url, table, create and ca_file. Returns a
         dict with `to`, `rows`, `deleted_rows`, `verdict` and `gaps`. Rows that were removed since
         the last run raise varve.Error, unless `allow_gap` is true. A dataset that keeps the records
         of hidden accounts also takes `hidden_dir`, and returns their directory under that key."""
@@ -269,6 +268,9 @@ class Scan:
         for text in report.pop("warnings"):
             lost = report["gaps"] or report["verdict"] == "damaged"
             warnings.warn(text, _damage.DamageWarning if lost else UserWarning, stacklevel=2)
+        is_log_dataset = partition_by is not None and self._request.face == "log"
+        if is_log_dataset and not (native.allow_gap or self._request.partial or self._allows_gap()):
+            _damage.refuse_damage(self._source.path, self.findings, "allow_gap")
         _damage.report(self._source.path, self.findings, self._request.strict)
         if self._request.strict:
             _damage.warn_of_early_end(self.findings)
@@ -284,8 +286,7 @@ class Scan:
         try:
             return to_frame(pyarrow.table(self))
         except (OSError, pyarrow.ArrowException):
-            if self._request.strict:  # pyarrow has replaced varve.Error with its own exception
-                _damage.report(self._source.path, self.findings, strict=True)
+            self._judge(self.findings)  # pyarrow has replaced varve.Error with its own exception
             raise
 
     def to_polars(self) -> "polars.LazyFrame":
@@ -296,14 +297,25 @@ class Scan:
 
     def to_dask(self, count: int | None = None, strict: bool = True) -> "dask.dataframe.DataFrame":
         """A Dask DataFrame of about `count` partitions. The state of a jss archive is folded by a
-        shuffle, so that the workers together read the log once. Damage fails the computation; with
-        `strict=False` it is a warning, which is forwarded to the client."""
+        shuffle, so that the workers together read the log once. With `strict=False`, a scan of a
+        log is partial. Its warnings are forwarded to the client."""
         from ._dask import data_frame
 
         return data_frame(self._for_workers(strict), count)
 
     def _hides(self) -> bool:
         return "active-only" in {*self._request.filters, *dict(self._source.options)}
+
+    def _allows_gap(self) -> bool:
+        return "allow-gap" in {*self._request.filters, *dict(self._source.options)}
+
+    def _judge(self, findings: list[dict[str, Any]]) -> None:
+        """Applies the rule of a native scan to findings that were met outside one."""
+        if not self._request.partial:
+            _damage.refuse_damage(self._source.path, findings, "partial")
+        if not (self._request.partial or self._allows_gap()):
+            _damage.refuse_open_gap(self._source.shown_path(), findings)
+        _damage.report(self._source.path, findings, self._request.strict)
 
     def _plan_partitions(self, size: int) -> Any:
         return json.loads(self._source.native.partitions(self._arguments, size))
@@ -316,7 +328,7 @@ class Scan:
         return self._planned_scans(planned)
 
     def _planned_scans(self, planned: Any) -> list[Scan]:
-        _damage.report(self._source.path, planned["findings"], self._request.strict)
+        self._judge(planned["findings"])
         if self._hides():  # one segment does not know which accounts are inactive
             return [self]
         parts = [
@@ -335,9 +347,8 @@ class Scan:
     def _for_workers(self, strict: bool) -> Scan:
         """A cluster runs one task per core, so each task uses one thread by default."""
         request = self._request
-        return self._with(
-            strict=strict or request.strict, threads=request.threads or 1, dictionaries=False
-        )
+        partial = request.partial or (not strict and request.face == "log")
+        return self._with(partial=partial, threads=request.threads or 1, dictionaries=False)
 
     def _within(
         self,

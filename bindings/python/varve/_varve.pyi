@@ -54,7 +54,8 @@ class ScanArguments:
     words: list[tuple[str, str]]
     empty_filters: list[str]
 
-class ExportOptions: ...
+class ExportOptions:
+    allow_gap: bool
 
 class Store:
     def __init__(

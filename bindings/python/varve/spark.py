@@ -5,7 +5,7 @@
 
 The options are the keywords of `Store.scan` as text, with commas between several values and
 `seq` as FIRST..LAST; `table` and `lexicon`, as in `Store.table`; and `partitions`, the count of
-`Scan.partitions`. `strict` is true by default.
+`Scan.partitions`. `strict=False` makes a scan of a log partial.
 
 `spark.dataSource.register(VarveDataSource)` offers the same as the format "varve", but a data
 source alone cannot shuffle.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/interrupt.hpp"
+#include "store/damage_advice.hpp"
 #include "store/row_stream.hpp"
 
 namespace varve {
@@ -25,7 +26,11 @@ class ScanStream {
         findings_(std::move(findings)),
         options_(std::move(options)) {
     if (!options_.schema_only) {
-      scan_.emplace(std::move(view), std::move(request));
+      scan_.emplace([view = std::move(view), request = std::move(request), path = options_.path,
+                     names = options_.option_names](BatchSink& sink, FindingSink& met) {
+        return store::with_option_names(store::scan_completely(*view, path, request, sink, met),
+                                        names);
+      });
     }
   }
 
@@ -46,7 +51,7 @@ class ScanStream {
       }
     }
     if (!batch) {
-      return end_with(EIO, batch.error().text().c_str());
+      return end_with(EIO, store::text_with_advice(batch.error()).c_str());
     }
     if (!*batch) {
       return 0;

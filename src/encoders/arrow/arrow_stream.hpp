@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "encoders/arrow/arrow_layout.hpp"
+#include "store/complete_scan.hpp"
 #include "varve/arrow.hpp"
 
 namespace varve::output {
@@ -18,6 +19,9 @@ struct ArrowStreamOptions {
   std::function<Result<void>()> after_findings = {};
   // Polled during get_next, as by base::InterruptScope. True ends the stream with EINTR.
   std::function<bool()> interrupted = {};
+  // For the error of an incomplete answer.
+  std::string path = {};
+  store::OptionNames option_names = store::k_library_option_names;
 };
 
 Result<void> make_arrow_stream(std::shared_ptr<StoreView> view, ScanRequest request,

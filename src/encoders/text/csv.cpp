@@ -14,6 +14,7 @@
 
 #include "base/bytes.hpp"
 #include "base/escaped_text.hpp"
+#include "base/format.hpp"
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
 #include "model/column_types.hpp"
@@ -26,14 +27,10 @@ bool is_formula_sign(char c) { return c == '=' || c == '+' || c == '-' || c == '
 
 bool is_white_space(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 
-// An import can trim a field, so white space does not hide the sign after it.
-bool starts_formula(std::string_view text) {
-  const auto first = std::ranges::find_if_not(text, is_white_space);
-  return text.starts_with('\t') || text.starts_with('\r') ||
-         (first != text.end() && is_formula_sign(*first));
+// LibreOffice also splits a line at semicolons and tabs, except inside quotes.
+bool needs_quotes(char c) {
+  return c == ',' || c == '"' || c == '\r' || c == '\n' || c == ';' || c == '\t';
 }
-
-bool needs_quotes(char c) { return c == ',' || c == '"' || c == '\r' || c == '\n'; }
 
 // Copies `text` unless it needs quotes; then it returns false, and what was copied means nothing.
 bool copy_unquoted(char* to, std::string_view text) {
@@ -41,7 +38,8 @@ bool copy_unquoted(char* to, std::string_view text) {
   using base::detail::TwoWords;
   const auto plain = [](TwoWords words) {
     const auto c = reinterpret_cast<base::detail::SixteenBytes>(words);
-    return base::detail::all_set(~((c == ',') | (c == '"') | (c == '\r') | (c == '\n')));
+    return base::detail::all_set(
+        ~((c == ',') | (c == '"') | (c == '\r') | (c == '\n') | (c == ';') | (c == '\t')));
   };
   const char* const from = text.data();
   const std::size_t size = text.size();
@@ -124,12 +122,32 @@ void append_written(std::string& out, std::size_t most, Write write) {
 
 }  // namespace
 
-char* FormulaGuard::write_text(char* to, std::string_view text) const {
-  const bool formula = starts_formula(text);
-  if (formula && !defuse_ && !wrote_formula_) {
-    wrote_formula_ = true;
+bool FormulaGuard::marks(std::string_view text) const {
+  const auto first = std::ranges::find_if_not(text, is_white_space);
+  const bool has_sign = first != text.end() && is_formula_sign(*first);
+  if (marked_ == MarkedFields::signs) {
+    return has_sign || text.starts_with('\t') || text.starts_with('\r');
   }
-  const std::size_t apostrophes = formula && defuse_ ? 1 : 0;
+  return has_sign && marked_ == MarkedFields::formulas &&
+         (*first == '=' || text.find_first_of("(|") != std::string_view::npos);
+}
+
+bool FormulaGuard::changes_unasked(std::string_view text) const {
+  return marked_ == MarkedFields::formulas && marks(text);
+}
+
+std::string formula_notice(std::uint64_t fields) {
+  return base::format(
+      "{} {} an apostrophe in front, so that no spreadsheet runs {} as a formula; --verbatim "
+      "writes the exact text",
+      fields, fields == 1 ? "cell has" : "cells have", fields == 1 ? "it" : "one");
+}
+
+char* FormulaGuard::write_text(char* to, std::string_view text) const {
+  const std::size_t apostrophes = marks(text) ? 1 : 0;
+  if (apostrophes != 0 && !has_marked_) {
+    has_marked_ = true;
+  }
   *to = '\'';
   if (!text.empty() && copy_unquoted(to + apostrophes, text)) {
     return to + apostrophes + text.size();
@@ -145,8 +163,8 @@ char* FormulaGuard::write_bytes(char* to, std::string_view bytes) const {
   if (bytes.empty()) {
     return write_text(to, bytes);
   }
-  // Base64 may start with '+', its digit 62, but cannot call anything: no warning.
-  if (defuse_ && static_cast<unsigned char>(bytes.front()) >> 2 == 62) {
+  // Base64 may start with '+', its digit 62, but cannot call anything.
+  if (marked_ == MarkedFields::signs && static_cast<unsigned char>(bytes.front()) >> 2 == 62) {
     *to++ = '\'';
   }
   return base::write_base64(to, base::as_bytes(bytes));
@@ -228,7 +246,7 @@ char* write_csv_value(char* to, ColumnType type, const Column& column, std::size
 // far less than a check of each.
 bool is_plain_text(const std::uint32_t* offsets, std::size_t count, const char* data) {
   const std::string_view all(data + offsets[0], offsets[count] - offsets[0]);
-  return std::ranges::none_of(std::string_view("\",\r\n"),
+  return std::ranges::none_of(std::string_view("\",\r\n;\t"),
                               [&](char c) { return all.contains(c); }) &&
          std::none_of(offsets, offsets + count, [&](std::uint32_t at) {
            return at != offsets[count] && (is_formula_sign(data[at]) || is_white_space(data[at]));
@@ -351,6 +369,25 @@ std::string CsvRenderer::header() const {
     guard_.append_text(out, schema_.fields[at].name);
   }
   return out + "\r\n";
+}
+
+std::uint64_t CsvRenderer::count_changed_fields(const Batch& batch) const {
+  std::uint64_t count = 0;
+  for (const std::size_t at : columns_) {
+    const Column& column = batch.columns[at];
+    const bool is_text = schema_.fields[at].type == ColumnType::text;
+    if (!guard_.has_marked() || column.layout == Column::Layout::absent ||
+        (!is_text && at != text_column_)) {
+      continue;
+    }
+    for (std::size_t row = 0; row < batch.rows; ++row) {
+      if (!column.is_null(row) && guard_.changes_unasked(column.bytes(row)) &&
+          (is_text || base::is_utf8(column.bytes(row)))) {
+        ++count;
+      }
+    }
+  }
+  return count;
 }
 
 void CsvRenderer::map(Batch& batch) const {

@@ -315,7 +315,9 @@ Result<void> DatasetDirectory::load(std::uint64_t options) {
   VARVE_TRY(root_->sync());
   VARVE_ASSIGN(deletes_, find_deletes_place(*root_));
   if (state_.options != options && state_.commits == 0) {
-    VARVE_TRY(move_deletes_place({}));
+    if (deletes_) {
+      VARVE_TRY(move_deletes_place({}));
+    }
     VARVE_TRY(remove_uncommitted(*root_, 0));
     VARVE_TRY(move_marker(empty));
   }
@@ -478,9 +480,14 @@ Result<void> DatasetDirectory::record_gap(const model::Gap& gap) {
   return create_note(*root_, gap_name(gap));
 }
 
+bool DatasetSummary::applies_deletes() const {
+  return std::ranges::any_of(notes,
+                             [](const std::string& note) { return note.starts_with("deletes."); });
+}
+
 Result<void> DatasetDirectory::move_deletes_place(const DeletesPlace& place) {
   const std::string name = deletes_name(place);
-  if (name == deletes_name(deletes_place())) {
+  if (deletes_ && name == deletes_name(*deletes_)) {
     return {};
   }
   if (deletes_) {

@@ -61,6 +61,8 @@ struct DatasetSummary {
   std::vector<model::Gap> gaps;
   std::vector<std::int64_t> untils = {};
   std::vector<std::string> notes = {};  // the names of all `_varve.` files, without that prefix
+
+  bool applies_deletes() const;
 };
 // Nullopt if `path` is not a dataset. Takes no lock.
 std::optional<DatasetSummary> read_dataset_summary(io::FileSystem& files, const std::string& path);
@@ -110,7 +112,7 @@ class DatasetDirectory {
   Result<void> record_gap(const model::Gap& gap);
 
   DeletesPlace deletes_place() const { return deletes_.value_or(DeletesPlace()); }
-  // Atomic and durable.
+  // Atomic and durable. From the first call on, DatasetSummary::applies_deletes() is true.
   Result<void> move_deletes_place(const DeletesPlace& place);
   // Durably copies what other programs have put into the directory to the one that will replace it.
   Result<void> copy_foreign_files(DatasetDirectory& to) const;

@@ -13,12 +13,14 @@
 #include "exports/dataset/directory.hpp"
 #include "exports/dataset/growth.hpp"
 #include "exports/dataset/hidden.hpp"
+#include "exports/dataset/part.hpp"
 #include "exports/dataset/rebuild.hpp"
 #include "exports/dataset/rows.hpp"
 #include "exports/dataset/settings.hpp"
 #include "exports/export_parquet.hpp"
 #include "exports/export_resume.hpp"
 #include "exports/export_target.hpp"
+#include "model/descriptor.hpp"
 #include "model/gap_list.hpp"
 #include "model/table_options.hpp"
 #include "store/output_file.hpp"
@@ -86,8 +88,32 @@ Result<output::DatasetLayout> dataset_layout(const ExportJob& job) {
   return layout;
 }
 
-// The ID of the dataset's hidden rows, for a run with --active-only. Empty if they are not kept, so
-// that the scan must leave them out. `was_active_only`: so were the earlier runs.
+// The state of an archive, or a table such as posts.
+bool has_live_records(const ExportJob& job) {
+  const Schema& schema = job.view.schema(job.face);
+  return job.face == Face::state && job.format.descriptor().scan_deletions != nullptr &&
+         std::ranges::all_of(uri_columns(schema),
+                             [&](const std::string& name) { return schema.find(name) >= 0; });
+}
+
+// The hash of a dataset's options has `active-only` if it omits hidden accounts, and otherwise
+// neither option. Returns whether the default has chosen that.
+bool spell_out_hiding(const ExportJob& job, ScanRequest& request) {
+  if (request.options.contains(model::k_active_only_option) ||
+      request.options.erase(model::k_include_hidden_option) != 0 || !has_live_records(job)) {
+    return false;
+  }
+  request.options[model::k_active_only_option] = "1";
+  return true;
+}
+
+void include_hidden(ScanRequest& request) {
+  request.options.erase(model::k_active_only_option);
+  request.options[model::k_include_hidden_option] = "1";
+}
+
+// The ID of the hidden rows of a dataset that omits them. Empty if they are not kept, so that the
+// scan must leave them out. `was_active_only`: the earlier runs omitted them too.
 Result<std::string> hidden_rows_id(const ExportJob& job, const std::string& place,
                                    bool was_active_only) {
   const auto dataset = output::read_dataset_summary(job.files, place);
@@ -174,17 +200,12 @@ struct DatasetPlan {
   bool had_gaps = false;
 };
 
-// Retention can remove a deletion before a run has applied it, if runs in between lack the option.
+// Retention can remove a deletion before a run has applied it, if the runs in between were
+// interrupted, or were those of a release that did not store the option.
 Result<void> warn_of_skipped_deletes(const ExportJob& job,
                                      const output::DatasetDirectory& directory) {
   const output::DeletesPlace applied = directory.deletes_place();
   if (applied.commits == 0) {
-    return {};
-  }
-  if (!job.options.apply_deletes) {
-    job.observer.warn(
-        "earlier runs had --apply-deletes, but this one keeps deleted records; pass the option "
-        "again before retention removes their deletions from the store");
     return {};
   }
   VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(job.view));
@@ -201,9 +222,12 @@ Result<void> extend_dataset(const ExportJob& job, ScanRequest request, const Dat
                             const std::string& hidden_id, output::DatasetDirectory& directory) {
   VARVE_TRY(directory.change_options(plan.options, plan.wanted.until_us));
   VARVE_TRY(warn_of_skipped_deletes(job, directory));
+  if (job.options.apply_deletes) {
+    VARVE_TRY(directory.move_deletes_place(directory.deletes_place()));  // stores the option
+  }
   std::optional<HiddenRows> hidden;
   if (!hidden_id.empty()) {
-    request.options.erase(model::k_active_only_option);
+    include_hidden(request);
     request.columns.insert(request.columns.end(), {"did", job.face == Face::log ? "kind" : "seq"});
     VARVE_TRY(hidden.emplace(job, directory).open(hidden_id, request));
   }
@@ -252,8 +276,10 @@ std::expected<void, output::OutputError> write_dataset(const ExportJob& job, Sca
   VARVE_TRY(load_parquet_writer(job.options));
   const auto existing = output::read_dataset_summary(job.files, path);
   const bool extends = existing && !job.options.force;
+  const bool hides_by_default = spell_out_hiding(job, request);
   DatasetSettings wanted{.until_us = request.predicate.until_us,
                          .active_only = request.options.contains(model::k_active_only_option),
+                         .hides_by_default = hides_by_default,
                          .columns = request.columns};
   VARVE_TRY(HiddenRows::check_place(job, wanted.active_only));
   VARVE_ASSIGN(const DatasetType type, dataset_type(job, request, extends ? &*existing : nullptr));
@@ -267,9 +293,18 @@ std::expected<void, output::OutputError> write_dataset(const ExportJob& job, Sca
     }
     earlier = wanted;  // a dataset without rows takes any options
   }
+  if (hides_by_default && !earlier.active_only) {
+    wanted.active_only = false;
+    job.observer.warn(
+        "this dataset has the records of hidden accounts; pass --apply-deletes --active-only once "
+        "to take them out, or --include-hidden to keep them");
+  }
   const std::uint64_t earlier_options = options_hash(job, request, earlier);
   wanted.null_partitions = earlier.null_partitions;
   const std::uint64_t options = options_hash(job, request, wanted);
+  if (!wanted.active_only) {
+    include_hidden(request);
+  }
   for (output::PartitionKey& key : layout.keys) {
     key.empty_is_null = earlier.null_partitions;
   }
@@ -324,10 +359,28 @@ std::expected<void, output::OutputError> write_dataset(const ExportJob& job, Sca
   return {};
 }
 
+// A dataset keeps the option, also when it is rebuilt. A run without it would let deletions expire.
+bool applies_deletes(const ExportJob& job) {
+  const auto existing = output::read_dataset_summary(job.files, job.options.output);
+  if (job.options.apply_deletes || (existing && existing->applies_deletes())) {
+    return true;
+  }
+  // Only so does a new dataset of live records follow takedowns and returns.
+  if ((existing && existing->state.commits != 0 && !job.options.force) || !has_live_records(job)) {
+    return false;
+  }
+  const auto layout = dataset_layout(job);
+  return layout && check_deletable(job, *layout);  // the export reports a bad layout
+}
+
 }  // namespace
 
 std::expected<void, output::OutputError> export_dataset(const ExportJob& job, ScanRequest request) {
-  auto done = write_dataset(job, std::move(request));
+  ExportOptions options = job.options;
+  options.apply_deletes = job.report.applied_deletes = applies_deletes(job);
+  auto done = write_dataset({job.format, job.view, job.source, job.face, options, job.observer,
+                             job.files, job.environment, job.report},
+                            std::move(request));
   // Whoever is advised to rebuild must know the price.
   const auto advises_rebuild = [&](const Error& error) {
     return error.reason == k_changed || error.reason == "resume";

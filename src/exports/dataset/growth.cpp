@@ -136,9 +136,12 @@ class DatasetExport final : public BatchSink, public FindingSink {
     if (job_.options.allow_gap) {
       scan.repeat_up_to(0);  // a new dataset records the gaps that the store lists, too
     }
+    if (needs_every_row(job_, request)) {
+      scan.ask_about_open_gaps();
+    }
     note_place_ = [&] { state_.cursor = scan.cursor(); };
     // A dataset that already lacks damaged rows has to be rebuilt in any case.
-    stops_at_damage_ = !job_.options.allow_gap && !before_.has_gaps;
+    stops_at_damage_ = needs_every_row(job_, request) && !before_.has_gaps;
     VARVE_ASSIGN(const ScanSummary summary, scan.run(job_.view, request, *this, *this));
     if (is_stopped()) {
       job_.observer.warn(
@@ -168,6 +171,9 @@ class DatasetExport final : public BatchSink, public FindingSink {
     }
     store::ContinuedScan scan(job_.format, start.value_or(model::Cursor()),
                               std::bind_front(&DatasetExport::on_break, this));
+    if (needs_every_row(job_, request)) {
+      scan.ask_about_open_gaps();
+    }
     FindingList ignored(0);  // the scan of the state meets the same findings
     VARVE_TRY(scan.run(job_.view, log, skip, ignored));
     return scan.cursor();
@@ -196,7 +202,8 @@ class DatasetExport final : public BatchSink, public FindingSink {
       request.predicate.seq_last = last;
       note_place_ = [] {};
       may_commit_ = false;
-      VARVE_ASSIGN(summary, job_.view.scan(request, *this, *this));
+      // In a later run, pass_log() has decided about the new gaps.
+      VARVE_ASSIGN(summary, scan_rows(job_, request, *this, *this, had != 0));
       may_commit_ = true;
       state_.has_gaps = state_.has_gaps || met_damage_;
     }
@@ -216,7 +223,7 @@ class DatasetExport final : public BatchSink, public FindingSink {
       state_.check = sink.digest().value();
       state_.cursor.reset();
     };
-    auto summary = job_.view.scan(request, sink, *this);
+    auto summary = scan_rows(job_, request, sink, *this);
     if (sink.differed() && lacks_only_galleries(job_.view, asked, mark)) {
       job_.observer.warn(
           "the rows that release 0.3 exported lack the images of galleries; the store still has "

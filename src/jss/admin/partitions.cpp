@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "engine/function_sink.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "model/finding_json.hpp"
 
@@ -81,6 +82,12 @@ Result<Json> plan_partitions(Archive& archive, const RowQuery& query, const Plan
       add_partitions(members[i], plan, target_bytes, partitions);
     }
   }
+  // A partition is read as a segment on its own, which knows no gaps.
+  model::FindingTap listed(nullptr,
+                           [&](Finding& gap) { findings.push(output::finding_json(gap)); });
+  gap_warnings(archive, {query.seq_first, query.seq_last, query.since_us, query.until_us, {}},
+               Face::state, listed)
+      .reach_end();
   if (const auto overlap = archive.overlap()) {
     findings.push(output::finding_json(to_finding(*overlap)));
   }

@@ -8,15 +8,18 @@
 #include "io/ability.hpp"
 #include "io/descriptor_limit.hpp"
 #include "jss/commands/view.hpp"
-#include "jss/index/side_index.hpp"
 #include "jss/read/block_chooser.hpp"
 #include "jss/read/early_stop.hpp"
+#include "jss/read/filter.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/log_scan.hpp"
 #include "jss/read/lookup.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/state/active_accounts.hpp"
+#include "jss/write/record_note.hpp"
 #include "model/cursor.hpp"
+#include "model/lost_records.hpp"
+#include "model/make_finding.hpp"
 #include "model/resumable_sink.hpp"
 
 namespace varve::jss {
@@ -96,6 +99,23 @@ class BookmarkingSource final : public SegmentSource {
   SegmentSource& segments_;
 };
 
+// A note that cannot be read says nothing; `verify` reports it.
+void warn_if_deletes_are_dropped(const Archive& archive, FindingSink& findings) {
+  if (archive.directory() == nullptr || !archive.prefix().empty()) {
+    return;
+  }
+  const RecordNote note = read_record_note(*archive.directory()).value_or(RecordNote());
+  const auto kinds = RowFilter::compile({note.kinds.begin(), note.kinds.end()}, {}, {});
+  if (kinds && kinds->wants_kind(static_cast<std::uint8_t>(Kind::create)) &&
+      !kinds->wants_kind(static_cast<std::uint8_t>(Kind::remove))) {
+    Finding finding = model::warning_finding(
+        model::k_no_deletions_kind, "",
+        "the recorder's filter drops deletes, so deleted records would appear as live");
+    finding.kind = model::k_no_deletions_kind;
+    findings.add(std::move(finding));
+  }
+}
+
 }  // namespace
 
 Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, FindingSink& findings) {
@@ -110,8 +130,10 @@ Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, Find
     VARVE_ASSIGN(held, pin());
   }
   if (request.face == Face::log && request.options.contains(model::k_active_only_option)) {
-    return scan_active_log(*this, request, sink, findings,
-                           [this] { return is_mostly_indexed(*archive_); });
+    return scan_active_log(*this, request, sink, findings);
+  }
+  if (request.face == Face::state) {
+    warn_if_deletes_are_dropped(*archive_, findings);
   }
   // A fold catches up with what replaced its rows, and a remote read is documented to continue.
   const bool keeps_live_rows = request.face == Face::log && follower == nullptr &&
@@ -150,7 +172,8 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   const Predicate& wanted_rows = request.predicate;
   const bool is_for_events =
       tell_order || (wanted_rows.seq_first && wanted_rows.seq_first == wanted_rows.seq_last);
-  warn_of_gaps(*archive_, wanted_rows, is_for_events ? Face::log : Face::state, findings);
+  GapWarnings gaps =
+      gap_warnings(*archive_, wanted_rows, is_for_events ? Face::log : Face::state, findings);
   ArchiveSegments::Options wanted{.plan = log.plan_options, .reverse = request.reverse};
   // A follower reads each block once, and must see where the log ends.
   const auto lookup = follower == nullptr ? Lookup::of(*archive_, request, log.row_query) : nullptr;
@@ -175,7 +198,7 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   // Each of a thread's two blocks may keep a segment open, in up to four scans of a join or diff.
   const unsigned threads =
       io::threads_within_descriptor_limit(base::thread_count(request.threads), 2 * 4);
-  VARVE_ASSIGN(ScanSummary summary, log.run(blocks, threads, 2 * threads, sink, findings));
+  VARVE_ASSIGN(ScanSummary summary, log.run(blocks, threads, 2 * threads, gaps, sink, findings));
   if (wanted.start.member == 0) {
     report_displaced_rows(sealed_bounds(*archive_), archive_->prefix(), request, summary, findings);
   }

@@ -75,7 +75,12 @@ bool ScanStep::read(BlockReader& reader, Block& out) {
 void ScanStep::take(const BlockColumns& columns) {
   if (columns.rows != 0) {
     const auto [first, last] = std::minmax_element(columns.seq, columns.seq + columns.rows);
-    rows = BlockRows{segment->label, block(), *first, *last};
+    rows = BlockRows{segment->label,
+                     block(),
+                     *first,
+                     *last,
+                     columns.witnessed_at[first - columns.seq],
+                     columns.witnessed_at[last - columns.seq]};
   }
 }
 

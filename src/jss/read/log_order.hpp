@@ -21,6 +21,8 @@ struct BlockRows {
   std::uint32_t block = 0;
   std::uint64_t min_seq = 0;
   std::uint64_t max_seq = 0;
+  std::int64_t first_time_us = 0;  // of the rows with those two numbers
+  std::int64_t last_time_us = 0;
 };
 
 // The rows of a block, of which a batch with the column seq consists, from the oldest to the

@@ -122,7 +122,7 @@ Result<LogScan> LogScan::compile(const ScanRequest& request) {
 }
 
 Result<ScanSummary> LogScan::run(BlockScan& blocks, unsigned threads, unsigned window,
-                                 BatchSink& sink, FindingSink& findings) const {
+                                 GapWarnings& gaps, BatchSink& sink, FindingSink& findings) const {
   struct Item {
     ScanStep step;
     Batch batch;
@@ -139,6 +139,9 @@ Result<ScanSummary> LogScan::run(BlockScan& blocks, unsigned threads, unsigned w
     }
     if (item.step.error) {
       return std::unexpected(*std::move(item.step.error));
+    }
+    if (item.step.rows) {
+      gaps.reach(*item.step.rows, scan_request->reverse);
     }
     return continues ? delivery.deliver(std::move(item.batch)) : false;
   };
@@ -162,6 +165,9 @@ Result<ScanSummary> LogScan::run(BlockScan& blocks, unsigned threads, unsigned w
       });
   VARVE_TRY(delivered);
   VARVE_TRY(listed);
+  if (*delivered) {
+    gaps.reach_end();
+  }
   return summary;
 }
 

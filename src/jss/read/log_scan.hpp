@@ -5,6 +5,7 @@
 
 #include "jss/payload/log_schema.hpp"
 #include "jss/read/block_scan.hpp"
+#include "jss/read/gap_warnings.hpp"
 #include "varve/scan.hpp"
 
 namespace varve::jss {
@@ -14,8 +15,8 @@ struct LogScan {
   // The request outlives the result. ErrorCode::invalid_argument for a bad filter or column.
   static Result<LogScan> compile(const ScanRequest& request);
   // `window`: the number of blocks in flight.
-  Result<ScanSummary> run(BlockScan& blocks, unsigned threads, unsigned window, BatchSink& sink,
-                          FindingSink& findings) const;
+  Result<ScanSummary> run(BlockScan& blocks, unsigned threads, unsigned window, GapWarnings& gaps,
+                          BatchSink& sink, FindingSink& findings) const;
 
   const ScanRequest* scan_request;
   RowQuery row_query;

@@ -184,13 +184,13 @@ Result<model::LogExtent> log_extent(Archive& archive) {
   return extent;
 }
 
-void warn_of_gaps(const Archive& archive, const Predicate& predicate, Face face,
-                  FindingSink& findings) {
-  if (!archive.gaps().empty()) {
-    warn_of_gaps(face == Face::log ? archive.gaps() : open_gaps(archive.gaps()),
-                 sealed_bounds(archive), predicate,
-                 archive.prefix() + std::string(k_gaps_note_name), findings);
+GapWarnings gap_warnings(const Archive& archive, const Predicate& predicate, Face face,
+                         FindingSink& findings) {
+  if (archive.gaps().empty()) {
+    return {{}, {}, predicate, "", findings};
   }
+  return {face == Face::log ? archive.gaps() : open_gaps(archive.gaps()), sealed_bounds(archive),
+          predicate, archive.prefix() + std::string(k_gaps_note_name), findings};
 }
 
 void add_holes(model::LogExtent extent, const Predicate& predicate, Json& document) {

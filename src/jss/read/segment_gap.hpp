@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "jss/read/archive.hpp"
+#include "jss/read/gap_warnings.hpp"
 #include "jss/read/select.hpp"
 #include "model/log_extent.hpp"
 
@@ -47,9 +48,9 @@ Result<std::optional<Finding>> hole_in_query(Archive& archive, std::size_t membe
 Result<model::LogExtent> outer_extent(Archive& archive);
 Result<model::LogExtent> log_extent(Archive& archive);
 
-// Warns of the recorded gaps that may hold rows of the predicate's ranges.
-void warn_of_gaps(const Archive& archive, const Predicate& predicate, Face face,
-                  FindingSink& findings);
+// For the state, only the open gaps count.
+GapWarnings gap_warnings(const Archive& archive, const Predicate& predicate, Face face,
+                         FindingSink& findings);
 // Sets the member "gaps" of a plan or report if unrecorded holes may have rows of the predicate.
 void add_holes(model::LogExtent extent, const Predicate& predicate, Json& document);
 Result<void> add_holes(Archive& archive, const Predicate& predicate, Json& document);

@@ -5,9 +5,11 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "engine/function_sink.hpp"
 #include "model/column_types.hpp"
 #include "model/cursor.hpp"
 #include "model/index_hints.hpp"
+#include "model/lost_records.hpp"
 
 namespace varve::jss {
 
@@ -114,13 +116,16 @@ Result<void> skip_to_time(StoreView& view, std::optional<std::int64_t> since_us,
   probe.columns = {"seq"};
   probe.threads = 1;                // more would read ahead
   std::uint64_t first = INT64_MAX;  // the highest seq that a server takes
+  bool passes_gap = false;
   FindingList met(0);
-  VARVE_TRY(scan_batches(view, probe, met, [&](const Batch& batch) {
+  model::FindingTap seen(&met, [&](Finding& one) { passes_gap |= model::is_open_gap(one); });
+  VARVE_TRY(scan_batches(view, probe, seen, [&](const Batch& batch) {
     const auto* const seqs = static_cast<const std::uint64_t*>(batch.columns[k_log_seq].values);
     first = *std::min_element(seqs, seqs + batch.rows);
     return false;
   }));
-  if (met.verdict() <= Verdict::torn) {  // a damaged block may have had an earlier row
+  // A damaged block or a gap may have had an earlier row.
+  if (met.verdict() <= Verdict::torn && !passes_gap) {
     log.predicate.seq_first = first;
   }
   return {};

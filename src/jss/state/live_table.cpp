@@ -6,11 +6,13 @@
 
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
+#include "engine/function_sink.hpp"
 #include "io/read_meter.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/read/log_order.hpp"
 #include "jss/read/select.hpp"
+#include "jss/state/active_accounts.hpp"
 #include "jss/state/backward_fold.hpp"
 #include "jss/state/batch_conversion.hpp"
 #include "jss/state/fold_scan.hpp"
@@ -19,6 +21,7 @@
 #include "jss/state/referring_records.hpp"
 #include "jss/state/table_fold.hpp"
 #include "jss/state/wanted_records.hpp"
+#include "model/lost_records.hpp"
 #include "model/options.hpp"
 #include "model/snapshot.hpp"
 #include "model/state_census.hpp"
@@ -145,14 +148,14 @@ class LiveTableScan final : private FindingSink {
     ScanRequest log = lookup_request(rest);
     VARVE_TRY(skip_to_time(archive_, query.since_us, log));
     log.reverse = true;
-    if (const auto hides = rest.options.find(model::k_active_only_option);
-        hides != rest.options.end()) {
-      log.options.insert(*hides);
-      if (expected_rows_ != ScanRequest().limit) {
-        log.options[model::k_expected_rows_option] = std::to_string(expected_rows_);
-      }
-    }
     FoldWatch watch(*this);
+    HiddenAccounts hidden;
+    if (hides_accounts(rest)) {
+      VARVE_TRY(hidden.read(archive_, rest));
+      ScanSummary statuses;
+      hidden.report(watch, statuses);
+      note(statuses);
+    }
     SoughtRecords sought(rest);
     const std::uint64_t max_bytes =
         std::min(rest.reverse ? UINT64_MAX : k_max_backward_bytes, rest.max_memory_bytes / 4);
@@ -173,7 +176,7 @@ class LiveTableScan final : private FindingSink {
         for (const std::size_t row : newest_first) {
           const auto key = fold_key_of(batch, row);
           if (key && sought.add(batch, row, key->role) && fold.add(batch, row, *key) &&
-              is_selected(query, batch, row)) {
+              is_selected(query, batch, row) && !hidden.contains(key->did)) {
             rows.push_back(static_cast<std::uint32_t>(row));
             held_bytes += rest.reverse ? 0 : key->bytes() + c[k_log_payload].bytes(row).size();
           }
@@ -232,7 +235,7 @@ class LiveTableScan final : private FindingSink {
   struct Candidates {
     ScanRequest lookup;  // the scan, narrowed to them
     std::uint64_t count = 0;
-    bool usable = true;  // false if the log is damaged, or an account is not a valid filter
+    bool usable = true;  // false at damage, an open gap, or an account that is no valid filter
   };
 
   Result<Candidates> find_candidates(const ScanRequest& rest, std::uint64_t max_count) {
@@ -245,6 +248,7 @@ class LiveTableScan final : private FindingSink {
     probe.strict = false;  // a torn tail would end it
     probe.threads = 1;     // more would read ahead
     FindingList met(0);
+    model::FindingTap seen(&met, [&](Finding& one) { found.usable &= !model::is_open_gap(one); });
     std::string uri;
     const auto take = [&](const Batch& batch) {
       std::vector<std::size_t> rows = rows_by_seq(batch);
@@ -266,7 +270,7 @@ class LiveTableScan final : private FindingSink {
       }
       return found.count != max_count;
     };
-    VARVE_ASSIGN(const ScanSummary read, scan_batches(archive_, probe, met, take));
+    VARVE_ASSIGN(const ScanSummary read, scan_batches(archive_, probe, seen, take));
     found.usable = found.usable && met.errors() == 0 && read.verdict <= Verdict::torn;
     return found;
   }

@@ -44,7 +44,7 @@ void call_varve_time(sqlite3_context* context, sqlite3_value** values) {
   };
   const auto time = base::parse_typed_time(text, io::system_environment().now_us());
   if (!time) {
-    sqlite3_result_error(context, about(base::k_time_forms).c_str(), -1);
+    sqlite3_result_error(context, about(base::time_refusal(text)).c_str(), -1);
     return;
   }
   if (!time->warning.empty()) {

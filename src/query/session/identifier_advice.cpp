@@ -76,10 +76,16 @@ Named named_by_link(std::string_view path) {
   return named;
 }
 
+// A text that was pasted or read from a file may have white space around it.
+std::string_view without_padding(std::string_view text) {
+  constexpr std::string_view k_white_space = " \t\r\n";
+  text.remove_prefix(std::min(text.find_first_not_of(k_white_space), text.size()));
+  return text.substr(0, text.find_last_not_of(k_white_space) + 1);
+}
+
 // nullopt if the text is no identifier that people use.
 std::optional<Named> named_by(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));  // as when it was pasted
-  text = text.substr(0, text.find_last_not_of(' ') + 1);
+  text = without_padding(text);
   if (text.starts_with(k_at_scheme)) {
     text.remove_prefix(k_at_scheme.size());
     const std::string account(take_part(text));
@@ -122,7 +128,10 @@ std::string doubt_of_did(const std::string& text, const Named& named) {
 std::string doubt_of_uri(const std::string& text, const Named& named) {
   const bool has_did = named.account.starts_with("did:");
   if (named.form == Named::Form::uri && !is_handle(named.account)) {
-    return "";
+    const std::string_view uri = without_padding(text);
+    return uri == text ? ""
+                       : base::format("'{}' has extra characters, so it is not a URI; write '{}'",
+                                      text, uri);
   }
   const std::string fault = named.form == Named::Form::uri
                                 ? base::format("'{}' has a handle in place of a DID", text)

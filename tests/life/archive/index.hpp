@@ -128,10 +128,10 @@ class LifeIndex {
     const std::string subject = life_.one_of(now_.truth.versions).first;
     const std::string did = subject.starts_with("at://") ? Repositories::did_of(subject) : subject;
     const auto query = [](const std::string& text) {
-      return Printed::Command{"sql", k_life_archive, "--json", text};
+      return Printed::Command{"sql", k_life_archive, "--json", "--allow-gap", text};
     };
     const Printed::Command commands[] = {
-        {"get", k_life_archive, subject, "--json"},
+        {"get", k_life_archive, subject, "--json", "--allow-gap"},
         query("select uri, seq from posts where uri = '" + subject + "'"),
         query("select uri, seq from posts where did = '" + did + "' order by seq desc limit 3"),
         query("select uri, seq from posts where reply_root_uri = 'at://root/1' order by seq"),

@@ -66,7 +66,6 @@ void ArchiveLife::harm() {
   const bool is_segment = path.ends_with(".jss");
   const Printed log = is_segment ? varve({"cat", k_life_archive}) : Printed();
   const std::vector<model::Gap> listed = listed_gaps();
-  const jss::RecordNote earlier_note = record_note();
   const auto done = nightly_.watch(path, [&] { return damage(path); });
   if (!done) {
     return;
@@ -80,19 +79,7 @@ void ArchiveLife::harm() {
       lost.has_lost_gap = lost.has_lost_gap || std::ranges::any_of(listed, names_it);
     }
   }
-  if (path.ends_with("record.json")) {
-    has_lost_note_ = true;
-    for (const auto& [seq, row] : now_.rows) {
-      if (earlier_note.is_unplaced(seq)) {
-        rows_of_lost_notes_.insert(row.identity());
-      }
-    }
-    for (auto& [seq, lost] : destroyed_) {
-      if (earlier_note.is_unplaced(seq) && now_.rows.upper_bound(seq) == now_.rows.end()) {
-        lost.has_lost_note = has_lost_end_with_note_ = true;
-      }
-    }
-  }
+  has_lost_note_ = has_lost_note_ || path.ends_with("record.json");
   may_miss_start_ = may_miss_start_ || path.ends_with("retention.json") ||
                     (is_segment && done->kind == DamageKind::missing_file);
   now_.is_current = false;
@@ -105,14 +92,6 @@ void ArchiveLife::harm() {
   }
   if (!gone.empty() && now_.rows.upper_bound(gone.rbegin()->first) == now_.rows.end()) {
     nightly_.note_loss();  // the recorder may fetch the end again, under other seqs
-    const jss::RecordNote noted = record_note();
-    for (const std::uint64_t seq : touched) {
-      if (gone.contains(seq) && noted.is_unplaced(seq)) {
-        destroyed_.at(seq).looks_unfinished = !noted.refetch.empty() || !noted.incomplete.empty();
-      } else if (gone.contains(seq) && rows_of_lost_notes_.contains(gone.at(seq).identity())) {
-        destroyed_.at(seq).has_lost_note = has_lost_end_with_note_ = true;
-      }
-    }
   }
   const bool took_start =
       done->kind == DamageKind::missing_file && is_segment &&
@@ -123,15 +102,8 @@ void ArchiveLife::harm() {
   }
   if (!gone.empty() && !took_start &&
       now_.rows.upper_bound(gone.begin()->first) != now_.rows.end()) {
-    const auto has_them_all = [&gone](const model::Gap& gap) {
-      return gap.covers({gone.begin()->first, gone.rbegin()->first});
-    };
     for (const char* const verb : {"verify", "cat"}) {
       const Printed told = varve({verb, k_life_archive});
-      if (told.exit_code == 0 && told.says("recorded-gap") &&
-          std::ranges::any_of(listed, has_them_all)) {
-        end_at_known_failure("second loss in a listed gap");
-      }
       VARVE_RULE(loss_is_told, told.exit_code != 0, told.text());
     }
     is_loss_visible_ = true;
@@ -281,7 +253,8 @@ void ArchiveLife::back_up() {
   if (done.says("  reuse ") && !during("damage")) {
     note("reused copy");
     VARVE_RULE(copy_is_honest,
-               varve({"state", backups().back()}).out == varve({"state", k_life_archive}).out,
+               varve({"state", "--allow-gap", backups().back()}).out ==
+                   varve({"state", "--allow-gap", k_life_archive}).out,
                "the backup has other live records\n" + done.text());
   }
   VARVE_RULE(model, done.exit_code <= 1 || during("damage"),
@@ -309,13 +282,7 @@ void ArchiveLife::back_up() {
   const std::map<std::string, bool> after = last_copies();
   bool has_spared = false;
   for (const auto& [row, looks_compacted] : before) {
-    if (looks_compacted && done.exit_code == 0) {
-      taken_for_compacted_.insert(row);
-    }
-    VARVE_RULE(copy_is_honest,
-               after.contains(row) || (looks_compacted && excuse("superseded row")) ||
-                   (taken_for_compacted_.contains(row) &&
-                    meet_known_failure("superseded row of a regained gap")),
+    VARVE_RULE(copy_is_honest, after.contains(row) || (looks_compacted && excuse("superseded row")),
                std::format("the last copy of {} is not in {}\n{}", row, backups(), done.text()));
     has_spared = has_spared || !looks_compacted;
   }

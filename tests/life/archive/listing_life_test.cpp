@@ -191,7 +191,8 @@ class ListingLife final : public ProductLife {
   }
 
   void judge_table(const char* table, const char* collection, const char* column) {
-    const Printed printed = varve({"export", k_listed_archive, "--table", table, "--to", "jsonl"});
+    const Printed printed = varve({"export", k_listed_archive, "--table", table, "--to", "jsonl",
+                                   "--allow-gap", "--include-hidden"});
     VARVE_RULE(model, printed.exit_code == 0, printed.text());
     TableValues found;
     for (const Json& row : printed.json_lines()) {

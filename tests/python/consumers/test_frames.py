@@ -81,15 +81,16 @@ class Arrow(ArchiveTest):
 
     def test_damage_reaches_every_consumer(self):
         store = varve.open(self.damaged())
+        partial = store.log(columns=["seq"], partial=True)
         lazily = lambda scan: scan.to_polars().collect()  # noqa: E731
         for read in (pyarrow.table, polars.DataFrame, pandas.DataFrame, by_duckdb, lazily):
             with self.subTest(read):
                 with self.assertWarns(varve.DamageWarning):
-                    self.assertEqual(len(read(store.log(columns=["seq"]))), EVENTS - 128)
+                    self.assertEqual(len(read(partial)), EVENTS - 128)
                 with self.assertRaisesRegex(Exception, "rows may be missing"):
-                    read(store.log(columns=["seq"], strict=True))
+                    read(store.log(columns=["seq"]))
                 with warnings.catch_warnings(action="error", category=varve.DamageWarning):
-                    self.assertRaisesRegex(Exception, "rows may be", read, store.log(columns="seq"))
+                    self.assertRaisesRegex(Exception, "rows may be", read, partial)
 
     def test_a_read_error_is_not_the_end_of_the_stream(self):
         path = self.copy()
@@ -162,10 +163,15 @@ class TypedTables(ArchiveTest):
             writer.append(post | {"did": "did:plc:a", "witnessed_at": 1})
             writer.append(post | {"did": "did:plc:b", "witnessed_at": 2})
             writer.append({"kind": "account", "did": "did:plc:b", "record": {"active": False}})
+        for table in ("state", "posts"):
+            for more, count in ("", 1), (", include_hidden := true", 2):
+                query = f"FROM varve_table('{path}', '{table}'{more})"
+                self.assertEqual(len(database.execute(query).fetchall()), count, query)
         parameters = ["seq_first := 2", "seq_last := 1", "since_us := 2", "until_us := 2"]
         parameters += ["filters := ['did=did:plc:a']", "active_only := true"]
         for table in ("log", "state", "posts", "posts_log"):
             for parameter in parameters:
+                parameter += "" if "active" in parameter else ", include_hidden := true"
                 query = f"FROM varve_table('{path}', '{table}', {parameter}) WHERE seq < 3"
                 self.assertEqual(len(database.execute(query).fetchall()), 1, query)
         posts = f"FROM varve_table('{path}', 'posts'"

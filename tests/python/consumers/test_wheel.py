@@ -30,8 +30,8 @@ class Wheel(ArchiveTest):
 
     def test_a_frame_of_a_damaged_store_is_not_silent(self) -> None:
         store = varve.open(self.damaged())
-        self.assertWarns(varve.DamageWarning, store.log().to_pandas)
-        self.assertRaises(varve.Error, store.log(strict=True).to_pandas)
+        self.assertWarns(varve.DamageWarning, store.log(partial=True).to_pandas)
+        self.assertRaises(varve.Error, store.log().to_pandas)
 
     def test_a_result_keeps_integers_and_bytes_exact(self) -> None:
         result = STORE.sql("values ((1 << 62) + 1, x'6100', 1), (null, null, 'a')")

@@ -70,7 +70,7 @@ Result<base::TypedTime> parse_time(std::string_view option, std::string_view tex
                                    std::int64_t now_us) {
   auto time = base::parse_typed_time(text, now_us);
   if (!time) {
-    return bad(option, text, base::k_time_forms);
+    return bad(option, text, base::time_refusal(text));
   }
   return *std::move(time);
 }

@@ -25,7 +25,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"diff", "only brief content payload did collection json passphrase-file"},
     {"export",
      "output table columns since until number numbers lexicon "
-     "partition-by resume face to url create force"},
+     "partition-by resume face to url create force partial allow-gap"},
     {"feed",
      "output app table columns containing prefix did-file archive keep "
      "collection narrow from history changes catch-up metrics api-key-file"},
@@ -33,7 +33,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
      "from cursor-file table columns payload did collection kind active-only limit "
      "idle-exit allow-gap lexicon json"},
     {"gaps", "accept dry-run json"},
-    {"get", "number output payload root json force passphrase-file"},
+    {"get", "number output payload root allow-gap json force passphrase-file"},
     {"info", "json full passphrase-file"},
     {"job",
      "worker args queue state error held dry-run long limit rate concurrency create socket drain "
@@ -42,7 +42,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
      "socket socket-mode http drain metrics create "
      "crash-counts-as-attempt cancel-replaced-schedules schedule-timeout no-salvage json"},
     {"record",
-     "keep collection did did-file kind from history compact-every index allow-gap "
+     "keep collection did did-file kind from history compact-every allow-gap "
      "refetch since metrics limit catch-up api-key-file"},
     {"recover",
      "dry-run rewind-consumer remove-consumer keep-valid-prefix discard-frames-behind-end json"},
@@ -54,10 +54,13 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"seal", "dry-run json"},
     {"serve", "listen allow-host bearer-key-file cross-origin no-explorer passphrase-file"},
     {"sql",
-     "param output csv json to force engine did collection active-only lexicon partial strict "
+     "param output csv json to force engine did collection include-hidden lexicon partial "
+     "allow-gap "
+     "strict "
      "plan passphrase-file"},
     {"state",
-     "limit payload partial state queue job schedules did collection active-only partition "
+     "limit payload partial allow-gap state queue job schedules did collection include-hidden "
+     "partition "
      "unordered json passphrase-file"},
     {"verify", "quiet quick each max-age receipt since-receipt json passphrase-file"},
 };

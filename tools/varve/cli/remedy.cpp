@@ -106,6 +106,9 @@ bool is_broken(const Error& error) {
 std::string next_step(const Session& session, const Error& error, const std::string& store) {
   const Command& verb = session.command();
   const bool broken = is_broken(error);
+  if (error.reason == model::k_recorded_gap) {
+    return {};  // it is no damage, and has its own remedy
+  }
   if (model::is_unreadable(error) && error.path.starts_with(store)) {
     return base::format(
         "check the disk first (dmesg, smartctl), and if it is failing, copy it with ddrescue; then "
@@ -120,7 +123,8 @@ std::string next_step(const Session& session, const Error& error, const std::str
       !session.has("strict") && !session.has("partition-by") && !session.has("resume") &&
       !session.has("url") && !session.has("follow") && error.reason != model::k_hole_reason &&
       error.reason != reasons::k_key_missing) {
-    return "--partial folds what is intact; " + advice_for(session, store);
+    return (error.message.contains("; --") ? "" : "--partial folds what is intact; ") +
+           advice_for(session, store);
   }
   if (lists_word(k_with_own_remedy, error.reason) ||
       (verb.name == "restore" && error.reason == "backup-unverified")) {

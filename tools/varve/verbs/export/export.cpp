@@ -61,6 +61,7 @@ Result<exports::ExportOptions> export_options(const Session& session) {
                                  .payload = given("payload"),
                                  .int64 = given("int64"),
                                  .spreadsheet = session.has("spreadsheet"),
+                                 .verbatim = session.has("verbatim"),
                                  .bom = session.has("bom"),
                                  .partition_by = given("partition-by"),
                                  .apply_deletes = session.has("apply-deletes"),
@@ -87,7 +88,7 @@ int conclude_export(Session& session, const exports::ExportOptions& options,
   }
   if (options.partition_by) {
     session.message("added " + rows + " to " + options.output);
-    if (options.apply_deletes) {
+    if (report.applied_deletes) {
       session.message(base::format("removed {} from {}",
                                    terminal::counted(report.deleted_rows, "deleted row"),
                                    terminal::counted(report.rewritten_files, "file")));
@@ -277,10 +278,11 @@ const Registration k_export({
         "it is complete and durable; without -o the rows go to stdout (`sqlite` needs a file). "
         "--partition-by writes a directory of Parquet files; repeating the command adds the new "
         "rows. To keep a SQLite or PostgreSQL database current, use `varve feed`.\n\n"
-        "Damage does not stop an export of the log: every intact row is written, each gap is "
-        "reported on stderr, and the exit code is 2. The state, and a live table such as `posts`, "
-        "then need --partial. A dataset, a ClickHouse load and --resume stop before a "
-        "missing segment (2), and before rows that were removed since the last run (66).",
+        "An export fails if its rows depend on damaged data or on an open gap, and leaves no file. "
+        "--partial writes the intact rows, and --allow-gap passes a gap. A dataset, a ClickHouse "
+        "load and --resume stop before damage or a gap (2), and before rows that were removed "
+        "since "
+        "the last run (66); --allow-gap lets them pass all three.",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples =
         {{"export events.jss --columns seq,did,collection -o events.csv",
@@ -299,19 +301,20 @@ const Registration k_export({
          {"output", "FILE", "the new file (default and -: stdout)", 'o'},
          {"force", "", "replace a file, rebuild a dataset, or load over other rows of a table"},
          {"resume", "", "all but clickhouse: keep an interrupted export and continue it"},
-         {"allow-gap", "", "dataset, clickhouse, --resume: record missing rows and continue"},
+         {"allow-gap", "", "pass open gaps; dataset, clickhouse, --resume: pass any missing rows"},
          {"face", "NAME", "the log (default) or the state", 0, false, "log state"},
          {"columns", "A,B...", "all but jsonl: only these columns, in this order"},
-         {"spreadsheet", "", "csv: put ' before text that would be run as a formula"},
+         {"spreadsheet", "", "csv: put ' before all text that begins with =, +, - or @"},
+         {"verbatim", "", "csv: write the exact text, without ' before a formula"},
          {"bom", "", "csv: begin with a byte order mark, which Excel needs for accents and emoji"},
          {"row-group", "N", "parquet: minimum rows per row group (default 122880)"},
          {"partition-by", "A,B...",
           "parquet: write a Hive-style dataset, partitioned by day or by columns"},
          {"apply-deletes", "",
           "jss dataset: remove the rows of deleted records and accounts; keep a live table "
-          "current"},
+          "current; later runs remember it"},
          {"hidden-dir", "DIR",
-          "dataset with --apply-deletes --active-only: keep the records of hidden accounts here "
+          "dataset: keep the records of hidden accounts here "
           "(default: the dataset's path plus .hidden)"},
          {"url", "URL", "clickhouse: http://HOST:PORT of the server"},
          {"table", "TABLE",
@@ -323,7 +326,7 @@ const Registration k_export({
          {"key", "A,B...", "clickhouse: the columns that identify a row (default seq)"},
          {"batch", "N",
           "clickhouse: sequence numbers per request (default 100000); dataset: rows per commit"},
-         {"partial", "", "state: fold the readable records of a log that the format rejects"},
+         {"partial", "", "use the intact records of a damaged store"},
          {"json", "", "also print a failure as a JSON document on stdout"},
          {"strict", "", "stop at the first fault"},
          {"plan", "", "print what would be read, and why, instead of exporting"}},

@@ -229,10 +229,13 @@ Result<int> sql(Session& session, const std::string& path) {
     return usage_error("sql: give either --json or --csv, not both");
   }
   VARVE_ASSIGN(const std::string form, result_form(session));
-  for (const std::string option : {"spreadsheet", "bom"}) {
+  for (const std::string option : {"spreadsheet", "verbatim", "bom"}) {
     if (session.has(option) && form != "csv") {
       return usage_error("--" + option + " applies only to --csv");
     }
+  }
+  if (session.has("spreadsheet") && session.has("verbatim")) {
+    return usage_error("give either --spreadsheet or --verbatim, not both");
   }
   if (session.has("allow-read") && !uses_duckdb(session)) {
     return usage_error("--allow-read applies only to --engine duckdb");
@@ -268,9 +271,8 @@ const Registration k_sql({
         "that --since accepts to microseconds, and icontains(text, 'word') searches text in any "
         "language without regard to case. `.tables` and `describe TABLE` list tables and "
         "columns.\n\n"
-        "On a damaged store, a query of the log covers every intact record, each gap is reported "
-        "on stderr, and the exit code is 2. A query of `state`, or of a live table such as "
-        "`posts`, fails at damage that its answer depends on, unless you pass --partial.",
+        "A statement fails if its answer depends on damaged data or on an open gap, and -o then "
+        "writes no file. --partial uses the intact records, and --allow-gap passes a gap.",
     .operands = {{"STORE", "file or directory of any format"},
                  {"QUERY", "the statement; if omitted or `-`, it is read from stdin or a prompt",
                   true}},
@@ -298,11 +300,11 @@ const Registration k_sql({
                 {"force", "", "-o: replace the file"},
                 {"json", "", "print one JSON object per row"},
                 {"csv", "", "print CSV instead of a table"},
-                {"spreadsheet", "", "--csv: put ' before text that would be run as a formula"},
+                {"spreadsheet", "", "--csv: put ' before all text that begins with =, +, - or @"},
+                {"verbatim", "", "--csv: write the exact text, without ' before a formula"},
                 {"bom", "",
                  "--csv: begin with a byte order mark, which Excel needs for accents and emoji"},
-                {"partial", "",
-                 "state and live tables: use the readable records even if the log is damaged"},
+                {"partial", "", "use the intact records of a damaged store"},
                 {"strict", "", "stop at the first fault"},
                 {"plan", "", "print the read plan instead of the rows"}},
     .shared = k_json_option | k_findings_option | k_open_options | k_read_progress,

@@ -85,12 +85,12 @@ class CsvOutput final : public SqlOutput {
       : SqlOutput(session),
         printable_(session.out()),
         out_(&out == &session.out() ? printable_ : out),
-        guard_(session.has("spreadsheet")) {}
+        guard_(output::marked_fields(session.has("spreadsheet"), session.has("verbatim"))) {}
 
   Result<void> columns(std::span<const std::string> names) override {
     for (const std::string& name : names) {
       line_ += line_.empty() ? "" : ",";
-      guard_.append_text(line_, name);
+      append_text(name);
     }
     line_ += "\r\n";
     VARVE_TRY(out_.write((session_.has("bom") ? output::k_csv_bom : "") + line_));
@@ -106,9 +106,9 @@ class CsvOutput final : public SqlOutput {
     return out_.write(line_);
   }
   Result<void> finish() override {
-    if (guard_.wrote_formula()) {
+    if (changed_fields_ != 0) {
       session_.out().flush();
-      session_.warn_once(output::k_formula_warning);
+      session_.warn_once(output::formula_notice(changed_fields_));
     }
     return {};
   }
@@ -120,12 +120,18 @@ class CsvOutput final : public SqlOutput {
     } else if (const auto* real = std::get_if<double>(&value)) {
       append_real(line_, *real);
     } else if (const auto* text = std::get_if<std::string_view>(&value)) {
-      guard_.append_text(line_, *text);
+      append_text(*text);
     } else if (const auto* blob = std::get_if<SqlBlob>(&value)) {
       guard_.append_bytes(line_, blob->bytes);
     }
   }
 
+  void append_text(std::string_view text) {
+    guard_.append_text(line_, text);
+    changed_fields_ += guard_.changes_unasked(text) ? 1U : 0U;
+  }
+
+  std::uint64_t changed_fields_ = 0;
   terminal::PrintableLines printable_;
   output::ByteSink& out_;
   output::FormulaGuard guard_;

@@ -180,8 +180,9 @@ const Registration k_follow({
         "compaction. Each poll reads only what is new. An incomplete last record is not an error; "
         "it is printed once it is complete.\n\n"
         "If records were removed before they were printed, or the store is replaced by an older "
-        "copy or another store, the command says so and exits with 66; at a missing segment it "
-        "exits with 2. When a compaction restarts the log, the new log is printed from "
+        "copy or another store, the command says so and exits with 66; before damage or an open "
+        "gap, it "
+        "stops with 2. When a compaction restarts the log, the new log is printed from "
         "its beginning, with a notice on stderr. The command otherwise ends on Ctrl-C, --limit or "
         "--idle-exit, or when the reader closes the pipe.",
     .operands = {{"STORE", "file or directory of any format"}},
@@ -199,7 +200,7 @@ const Registration k_follow({
           "also print a failure as a JSON document on stdout (records are always JSON)"},
          {"limit", "N", "exit after N records"},
          {"idle-exit", "DURATION", "exit after this long without a new record"},
-         {"allow-gap", "", "warn and continue where records are missing"}},
+         {"allow-gap", "", "warn and continue where records are missing or damaged"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
     .run = follow,
     .page = "docs/guide/query.md",

@@ -80,7 +80,8 @@ Result<int> get(Session& session, const std::string& path) {
   VARVE_ASSIGN(const auto view, open_view(session, target));
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
   FindingPrinter findings(session, target.path, limit);
-  const auto result = store::get(*view, key, render_options(session, target), findings);
+  const auto result = store::get_completely(
+      *view, target.path, key, render_options(session, target), session.has("allow-gap"), findings);
   findings.finish();
   VARVE_TRY(result);
   const int code = exit_code(findings.verdict());
@@ -97,14 +98,16 @@ const Registration k_get({
     .group = Group::read,
     .order = 3,
     .summary = "print one record, job, allocation or document",
-    .description = "Looks up one item by its key and prints it as JSON. -o writes the item's raw "
-                   "bytes to a new file, or its JSON if it has no raw bytes. `-o -` prints them; "
-                   "at a terminal, it does so only for text without control characters.\n\n"
-                   "In a log, --number takes the number that an append returned or a consumer "
-                   "shows. A plain number as KEY counts frames from the first kept record, so it "
-                   "names another record after a drop, and a warning says so.\n\n"
-                   "A key that is not found gives exit code 64. If the item could be in an "
-                   "unreadable part of the store, the exit code is that of the fault.",
+    .description =
+        "Looks up one item by its key and prints it as JSON. -o writes the item's raw "
+        "bytes to a new file, or its JSON if it has no raw bytes. `-o -` prints them; "
+        "at a terminal, it does so only for text without control characters.\n\n"
+        "In a log, --number takes the number that an append returned or a consumer "
+        "shows. A plain number as KEY counts frames from the first kept record, so it "
+        "names another record after a drop, and a warning says so.\n\n"
+        "A key that is not found gives exit code 64. If the item could be in an "
+        "unreadable part of the store, the exit code is that of the fault. The lookup of a URI "
+        "fails at damage or an open gap, which may hide a later version or a deletion.",
     .operands = {{"STORE", "file or directory of any format"},
                  {"KEY",
                   "a sequence number (arena: a frame index), an id, an at:// URI, or @OFFSET (tay: "
@@ -119,7 +122,8 @@ const Registration k_get({
                  {"get --root heap.kladde", "the root value, decoded using its type descriptor"},
                  {"get --root notes.kladde /lines/0", "a part of the root value"}},
     .options = {{"output", "FILE", "write the bytes to this new file (-: stdout)", 'o'},
-                {"force", "", "replace FILE if it exists"}},
+                {"force", "", "replace FILE if it exists"},
+                {"allow-gap", "", "answer although an open gap may hold records that matter"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
     .run = get,
     .stdout_option = "output",

@@ -10,6 +10,7 @@
 #include "model/cursor.hpp"
 #include "model/log_numbers.hpp"
 #include "model/typed_tables.hpp"
+#include "store/complete_scan.hpp"
 #include "store/damage_advice.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/inspect/verify_text.hpp"
@@ -99,7 +100,10 @@ Result<int> print_rows(Session& session, const Target& target, StoreView& view,
   request.mapper = &renderer;
   output::LineSink sink(renderer, session.out());
   FindingPrinter findings(session, target.path, limit);
-  const auto summary = view.scan(request, sink, findings);
+  // `cat` prints every intact record: it is how one reads what is left of a store.
+  const auto summary = request.face == Face::log
+                           ? view.scan(request, sink, findings)
+                           : store::scan_completely(view, target.path, request, sink, findings);
   // Rows first, then what is said about them: the order in which a person reads a terminal.
   session.out().flush();
   findings.finish();

@@ -22,7 +22,8 @@ const Registration k_state({
         "Folds the log and prints what is live at its end, one JSON object per line, sorted by id. "
         "A jss state that does not fit into memory is sorted in compressed scratch files.\n\n"
         "If the format refuses the log, so does this command (exit code 2, even where `verify` "
-        "reports only a torn tail). With --partial, everything that can be verified is folded.",
+        "reports only a torn tail). It also fails at an open gap of an archive. With --partial, "
+        "everything that can be verified is folded.",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"state jobs/", "print the live jobs"},
                  {"state --partial damaged/", "fold what is intact in a damaged store"},

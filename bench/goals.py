@@ -96,6 +96,8 @@ CEILINGS = [
       for work in ("random inserts", "ascending inserts", "300,000 string pairs",
                    "random overwrites", "half reads, half overwrites", "random erases",
                    "100,000 rollbacks of one put")),
+    *(("kladde_map", f"synced commits of {what}, time over the faster LMDB's", 0.67, "times")
+      for what in ("one string", "100 strings", "ten large values")),
     *(("kladde_map", f"processor time, {keys} integers, longest commit over LMDB WRITEMAP", 4,
        "times") for keys in ("a million", "ten million")),
     *(("kladde_map", f"processor time, a million structs, {what} over LMDB WRITEMAP", most, "times")
@@ -129,6 +131,11 @@ CEILINGS = [
     ("job_tasks", "time per job in remote threads, of local ones", 2, "times"),
     ("job_tasks", "time per job in remote processes, of local ones", 2, "times"),
     ("job_tasks", "time per job with the paused queue", 1.1, "times"),
+    ("job_tasks", "time per job in a chain, of huey's", 0.5, "times"),
+    ("job_tasks", "time per job in a fan-in, of huey's", 0.5, "times"),
+    ("job_tasks", "time per job in a chain of ten times the size", 1.2, "times"),
+    ("job_tasks", "time per job in a fan-in of ten times the size", 1.2, "times"),
+    ("job_tasks", "time per job with the waiting dependents", 1.1, "times"),
     ("job_tasks", "1,000 async jobs that each wait a second", 5, "s"),
     ("job_tasks", "processor time of an enqueue, of huey's", 0.8, "times"),
     ("job_tasks", "processor time of an idle queue, of huey's", 1, "times"),
@@ -137,7 +144,12 @@ CEILINGS = [
     ("job_server", "from enqueue to start on an idle queue", 5, "ms"),
     ("record", "peak memory, 20 million events", 128, "MiB"),
     ("record", "peak memory, growth over ten times the run", 1.05, "times"),
-    ("lookups", "the newest 50 posts with --active-only, with an index", 0.05, "archives"),
+    ("lookups", "the newest 50 posts, with an index", 0.05, "archives"),
+    ("lookups", "the newest 2,000 posts, with an index, bytes of that with hidden accounts", 2,
+     "times"),
+    *(("lookups", f"{scan}, {state}, processor time of that with hidden accounts", 1.15, "times")
+      for scan in ("a count of the posts", "the posts' texts", "a count of the state")
+      for state in ("without an index", "with an index")),
     *(("lookups", f"a post and the profile of {who} author, duckdb, with an index", 0.1, "archives")
       for who in ("an ordinary", "the busiest")),
     *(("live_queries", f"10m, {name}, {figure}", most, unit)

@@ -19,7 +19,7 @@ import statistics
 import struct
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import huey
@@ -30,6 +30,11 @@ BUDGET = ("--backlog-bytes", "64G")
 BATCH = 1000
 LOCKED_JOBS = 100_000
 PAUSE_SECONDS = 0.002
+
+
+def frame(kind: str, fields: dict[str, Any]) -> bytes:
+    text = json.dumps({"version": 1, "type": kind, "request_id": "r", **fields}).encode()
+    return struct.pack(">I", len(text)) + text
 
 
 class Connection:
@@ -44,9 +49,14 @@ class Connection:
         return self.input.read(struct.unpack(">I", self.input.read(4))[0])
 
     def ask(self, kind: str, times: int = 1, **fields: Any) -> None:
-        text = json.dumps({"version": 1, "type": kind, "request_id": "r", **fields}).encode()
-        self.socket.sendall((struct.pack(">I", len(text)) + text) * times)
-        for _ in range(times):
+        self._exchange(frame(kind, fields) * times, times)
+
+    def ask_all(self, kind: str, requests: Sequence[dict[str, Any]]) -> None:
+        self._exchange(b"".join(frame(kind, fields) for fields in requests), len(requests))
+
+    def _exchange(self, frames: bytes, count: int) -> None:
+        self.socket.sendall(frames)
+        for _ in range(count):
             assert b'"error"' not in (reply := self.receive()), reply
 
 

@@ -15,6 +15,9 @@ these, and the local rate that they are compared with.
 clock runs from the first enqueue until every result has been read.
 
 `--only costs` measures just the processor times of job_tasks_costs.py.
+
+`--only workflows` measures just the chains and fan-ins of job_tasks_workflows.py, and the first
+rate in a store that has --dependents waiting jobs.
 """
 import collections
 import contextlib
@@ -28,6 +31,7 @@ import sys
 import time
 from collections.abc import Iterator
 
+import job_tasks_workflows as workflows
 from job_backlog import BATCH, Connection, server
 from job_tasks_costs import measure_costs
 from measure import VARVE, Report, options, scratch_directory
@@ -107,13 +111,16 @@ def async_seconds() -> float:
                                                  cwd=directory))
 
 
+def worker_command(queue: str, kind: str) -> list[str]:
+    return (f"-m varve.tasks shop --quiet --{kind} 4" if queue == "varve" else
+            "-m huey.bin.huey_consumer shop.app -q -n -w 4 -d 0.001 -m 0.01 -k "
+            + ("thread" if kind == "threads" else "process")).split()
+
+
 def rate(directory: pathlib.Path, queue: str, kind: str, jobs: int, app: str = "") -> float:
     install(directory, MODULES[queue].replace("APP", app or LOCAL_APPS[queue]))
-    worker = (f"varve.tasks shop --quiet --{kind} 4" if queue == "varve" else
-              "huey.bin.huey_consumer shop.app -q -n -w 4 -d 0.001 -m 0.01 -k "
-              + ("thread" if kind == "threads" else "process"))
     with contextlib.ExitStack() as stack:
-        stack.enter_context(python(directory, "-m", *worker.split()))
+        stack.enter_context(python(directory, *worker_command(queue, kind)))
         producers = [stack.enter_context(python(directory, "-c", PRODUCER))
                      for _ in range(PRODUCERS)]
         assert all(one.stdout and one.stdout.readline() for one in producers)
@@ -175,6 +182,41 @@ def measure_remote(report: Report, rounds: int, jobs: int) -> None:
                     medians[f"varve, local {kind}"] / medians[f"varve, remote {kind}"], "times")
 
 
+def workflow_rate(queue: str, shape: str, jobs: int) -> float:
+    with scratch_directory() as name:
+        install(directory := pathlib.Path(name), workflows.MODULES[queue])
+        with python(directory, *worker_command(queue, "threads")):
+            return jobs / workflows.workflow_seconds(directory, shape, jobs)
+
+
+def measure_workflows(report: Report, rounds: int, jobs: int, dependents: int) -> None:
+    # Each with the size that huey runs too, and with one that is ten times apart.
+    shapes = {"chain": (workflows.CHAIN, workflows.CHAIN * 10),
+              "fan-in": (workflows.FAN_IN, workflows.FAN_IN // 10)}
+    rates: dict[str, list[float]] = collections.defaultdict(list)
+    for _ in range(rounds):
+        for shape, (size, other_size) in shapes.items():
+            for queue, count in ("varve", size), ("huey", size), ("varve", other_size):
+                rates[f"{queue}, {shape} of {count:,}"].append(
+                    workflow_rate(queue, shape.replace("-", "_"), count))
+        for name, count in ("without", 0), ("with", dependents):
+            with scratch_directory() as directory:
+                workflows.fill_with_dependents(store := pathlib.Path(directory, "jobs"), count)
+                with server(str(VARVE), store):
+                    rates[f"varve, {name} waiting dependents"].append(
+                        rate(store.parent, "varve", "threads", jobs))
+    medians = note_rates(report, rates)
+    for shape, sizes in shapes.items():
+        small, large = (medians[f"varve, {shape} of {size:,}"] for size in sorted(sizes))
+        report.note(f"time per job in a {shape}, of huey's",
+                    medians[f"huey, {shape} of {sizes[0]:,}"]
+                    / medians[f"varve, {shape} of {sizes[0]:,}"], "times")
+        report.note(f"time per job in a {shape} of ten times the size", small / large, "times")
+    report.note("time per job with the waiting dependents",
+                medians["varve, without waiting dependents"]
+                / medians["varve, with waiting dependents"], "times")
+
+
 def fill_paused(store: pathlib.Path, jobs: int) -> None:
     for words in (["init", "--format", "tay", "--format-version", "2", str(store)],
                   ["job", "pause", str(store), "bulk"]):
@@ -197,13 +239,16 @@ def main() -> None:
     parser = options(__doc__)
     parser.add_argument("--jobs", type=int, default=2000, help="per producer")
     parser.add_argument("--paused", type=int, default=1_000_000, help="a multiple of 1,000")
+    parser.add_argument("--dependents", type=int, default=100_000, help="a multiple of 1,000")
     arguments = parser.parse_args()
     report = Report("job_tasks")
     if arguments.only in ("", "costs"):
         measure_costs(report, arguments.rounds)
     if arguments.only in ("", "remote"):
         measure_remote(report, arguments.rounds, arguments.jobs)
-    if arguments.only in ("costs", "remote"):
+    if arguments.only in ("", "workflows"):
+        measure_workflows(report, arguments.rounds, arguments.jobs, arguments.dependents)
+    if arguments.only in ("costs", "remote", "workflows"):
         report.write(arguments.json)
         return
     waits = [async_seconds() for _ in range(arguments.rounds)]

@@ -8,6 +8,7 @@
 #include "encoders/report_json.hpp"
 #include "engine/batch_slice.hpp"
 #include "model/job_queue_format.hpp"
+#include "model/table_options.hpp"
 #include "store/row_stream.hpp"
 
 namespace varve::serve {
@@ -252,6 +253,7 @@ Result<Json> RecordPages::page(ExploredStore& store, const std::string& generati
   request.face = query.face;
   request.predicate = query.predicate;
   request.partial = query.partial;
+  request.options[model::k_include_hidden_option] = "1";  // an operator sees all that is stored
   // A page of a log needs a block or two, not those that other cores would decode ahead.
   request.threads = query.face == Face::log ? 1 : store.open_options().threads;
   request.max_memory_bytes = store.open_options().max_memory_bytes;

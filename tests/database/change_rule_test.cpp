@@ -24,7 +24,7 @@ TEST(ChangeRule, DescribesTheViews) {
     RowState before;
     RowState after;
     std::string_view action;
-    bool is_first_event = false;
+    bool is_create_due = false;
   } cases[] = {
       {"a new record", {}, one, "create"},
       {"an edit", one, public_row("two"), "update"},
@@ -43,13 +43,22 @@ TEST(ChangeRule, DescribesTheViews) {
       {"that event, after the listing had an edit", public_row("two"), one, "create", true},
       {"that event, of an invalid record", invalid_row("one"), invalid_row("one"), "", true},
       {"a write of a hidden account", {}, of_hidden_account(one), ""},
-      {"a deletion by a hidden account", of_hidden_account(one), {}, ""},
+      {"a deletion by a hidden account", of_hidden_account(one), {}, "erase"},
+      {"an edit by a hidden account", of_hidden_account(one), of_hidden_account(public_row("two")),
+       "erase"},
+      {"an edit as its account is hidden", one, of_hidden_account(public_row("two")), "erase"},
+      {"a new column's value in such a row", of_hidden_account(one),
+       of_hidden_account(public_row("one", 2)), ""},
+      {"a stricter rule for such a row", of_hidden_account(one),
+       of_hidden_account(invalid_row("one")), "erase"},
+      {"a deletion of an invalid one", of_hidden_account(invalid_row("one")), {}, ""},
+      {"an owed record whose account returns", of_hidden_account(one), one, "create", true},
       {"a row whose account is now hidden", one, of_hidden_account(one), ""},
       {"a row whose account is shown again", of_hidden_account(one), one, ""},
       {"an edit as its account returns", of_hidden_account(one), public_row("two"), "update"},
   };
-  for (const auto& [what, before, after, action, is_first_event] : cases) {
-    EXPECT_EQ(action_name(judge_change(before, after, is_first_event)), action) << what;
+  for (const auto& [what, before, after, action, is_create_due] : cases) {
+    EXPECT_EQ(action_name(judge_change(before, after, is_create_due)), action) << what;
   }
 }
 

@@ -15,6 +15,7 @@ from recording import varve, wait_until
 
 NOTE, VOTE = "org.example.note", "org.example.vote"
 SHORT = TEXT | {"maxLength": 5}
+URI = TEXT | {"format": "at-uri"}
 
 
 class AnyDatabase:
@@ -64,7 +65,7 @@ class AnyDatabase:
         self.put("d", "too long")
         self.feed()
         self.assertEqual(self.columns("varve_changes"),
-                         ["id", "table_name", "uri", "did", "action", "live", "noted_at"])
+                         ["id", "table_name", "uri", "did", "action", "live", "noted_at", "old"])
         self.assertEqual(self.db.rows("select table_name, uri, did from varve_changes order by id"),
                          [("note", self.uri(key), self.ada.did) for key in "ab"])
         self.assertEqual(self.take(), ["live update a", "live delete b"])
@@ -82,12 +83,72 @@ class AnyDatabase:
         self.assertEqual(self.take(), ["live hide account"])
         self.ada.delete(NOTE, "a")
         self.ada.set_status("deactivated")
-        self.assertEqual(self.changes(), [])
+        self.assertEqual(self.changes(), ["live erase a"])
         self.ada.set_status(None)
         self.put("c")
         self.assertEqual(self.changes(), ["live show account", "live create c"])
         self.ada.set_status("deleted")
         self.assertEqual(self.changes(), ["live delete b", "live delete c"])
+
+    def olds(self):
+        """The action of each new change, with its column `old`."""
+        self.feed()
+        query = "select action, cast(old as text) || ' ' from varve_changes order by id"
+        rows = self.db.rows(query)
+        self.take()
+        return [(action, old and json.loads(old)) for action, old in rows]
+
+    def test_a_change_has_the_earlier_references(self):
+        reply = {"type": "object", "properties": {"parent": URI}}
+        self.lexicon(NOTE, {"text": SHORT, "subject": URI, "reply": reply})
+        one, two = self.uri("one"), self.uri("two")
+        self.begin("plain")
+        self.put("a", subject=one, reply={"parent": two})
+        self.put("b", subject=two)
+        self.assertEqual(self.olds(), [("create", None)] * 2)
+        self.put("a", subject=two)
+        self.ada.delete(NOTE, "plain")
+        self.assertEqual(self.olds(), [("update", {"subject_uri": one, "reply_parent_uri": two}),
+                                       ("delete", {})])
+        self.ada.set_status("deactivated")
+        self.assertEqual(self.olds(), [("hide", None)])
+        self.put("a", subject=one)
+        self.assertEqual(self.olds(), [("erase", {"subject_uri": two})])
+        self.ada.set_status("deleted")
+        self.assertEqual(self.olds(), [("erase", {"subject_uri": uri}) for uri in (one, two)])
+
+    def test_a_record_may_have_very_many_references(self):
+        fields = {f"r{n}": self.uri(n) for n in range(100)}
+        self.lexicon(NOTE, dict.fromkeys(fields, URI))
+        self.begin()
+        self.put("a", **fields)
+        self.changes()
+        self.ada.delete(NOTE, "a")
+        self.assertEqual(self.olds(), [("delete", {f"{k}_uri": uri for k, uri in fields.items()})])
+
+    def test_a_table_of_release_0_9_gains_the_column(self):
+        self.begin("a")
+        self.db.run("alter table varve_changes drop column old;"
+                    "alter table varve_changes_notes drop column until_us")
+        self.ada.delete(NOTE, "a")
+        self.assertEqual(self.olds(), [("delete", {})])
+
+    def test_a_record_that_arrives_unshown_is_live_once_within_a_day(self):
+        self.begin("before")
+        self.ada.set_status("takendown")
+        self.put("hidden")
+        self.put("late")
+        self.put("invalid", "too long")
+        self.assertEqual(self.changes(), ["live hide account"])
+        self.db.run(f"update varve_changes_notes set until_us = {time.time_ns() // 1000} "
+                    "where uri like '%/late'")
+        self.ada.set_status(None)
+        self.assertEqual(self.changes(), ["live show account", "live create hidden"])
+        for rule, wanted in ((TEXT, ["live create invalid"]), (SHORT, ["delete invalid"]),
+                             (TEXT, ["create invalid"])):
+            self.lexicon(NOTE, {"text": rule})
+            self.assertEqual(self.changes(), wanted)
+        self.assertEqual(self.values("select uri from varve_changes_notes"), [])
 
     def test_what_a_listing_brings_is_not_live(self):
         with self.network.unseen():
@@ -110,7 +171,9 @@ class AnyDatabase:
             self.put("b")
         self.assertEqual(self.changes("--refetch", "all"), ["create b"])
         self.network.emit(late[0])
-        self.assertEqual(self.changes(), ["live create b"])
+        self.feed()
+        self.assertEqual(self.values("select count(old) from varve_changes"), [1])
+        self.assertEqual(self.take(), ["live create b"])
         for event in (late[0], self.network.events[0]):
             self.network.emit(event)
         self.assertEqual(self.changes(), [])
@@ -164,7 +227,7 @@ class AnyDatabase:
 
     def test_the_table_can_be_dropped_while_the_feed_runs(self):
         self.begin()
-        for options, columns in (["--changes"], 7), ([], 0):
+        for options, columns in (["--changes"], 8), ([], 0):
             feed = self.start(*self.command(), *options)
             for key in (f"before{columns}", f"after{columns}"):
                 self.put(key)

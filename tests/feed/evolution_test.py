@@ -423,7 +423,8 @@ class AnyDatabase:
             exported = varve("export", self.archive, "--table", "play", "--to", "csv", *options)
             self.assertNotIn("reply_parent_uri", exported.stdout)
             query = f"select count(*) from play where reply_parent_uri = '{uri}'"
-            self.assertEqual(varve("sql", self.archive, "--csv", query, *options).stdout.split()[1], "1")
+            counted = varve("sql", self.archive, "--csv", query, *options)
+            self.assertEqual(counted.stdout.split()[1], "1")
         self.lexicon(PLAY, {})
         self.ada.put(PLAY, "b", {"reply": reply})
         self.feed()

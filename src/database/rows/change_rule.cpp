@@ -11,6 +11,8 @@ const char* action_name(ChangeAction action) {
       return "update";
     case ChangeAction::remove:
       return "delete";
+    case ChangeAction::erase:
+      return "erase";
     case ChangeAction::hide:
       return "hide";
     case ChangeAction::show:
@@ -21,16 +23,18 @@ const char* action_name(ChangeAction action) {
   return "";
 }
 
-ChangeAction judge_change(const RowState& before, const RowState& after, bool is_first_event) {
-  if (!after.is_public) {
+ChangeAction judge_change(const RowState& before, const RowState& after, bool is_create_due) {
+  if (before.is_shown() && !after.is_public) {
     // Its account may have no row left, and then gets no change of its own.
-    return before.is_shown() ? ChangeAction::remove : ChangeAction::none;
+    return ChangeAction::remove;
   }
-  if (after.is_account_hidden) {
-    return ChangeAction::none;
+  if (!after.is_shown()) {
+    // Not `delete`, for which a counter would subtract the row again, after the account's `hide`.
+    const bool has_ended = before.is_public && (!after.is_public || before.cid != after.cid);
+    return has_ended ? ChangeAction::erase : ChangeAction::none;
   }
   const bool confirms_own_write = before.cid.empty() && !after.cid.empty();
-  if (!before.is_public || confirms_own_write || is_first_event) {
+  if (!before.is_public || confirms_own_write || is_create_due) {
     return ChangeAction::create;
   }
   const bool differs = before.cid != after.cid || before.values != after.values;

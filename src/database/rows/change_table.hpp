@@ -3,7 +3,7 @@
 //
 //   varve_changes         what a ChangeWatch has found; the exporter keeps it as long as it exists
 //   varve_changes_state   the next id, the time from which events are live, and the last cursor
-//   varve_changes_notes   the few records whose row and whose live event did not arrive together
+//   varve_changes_notes   the few records whose live event did not bring them into their view
 #pragma once
 
 #include <cstdint>
@@ -25,13 +25,32 @@ struct NotedChange {
   std::string did;
   ChangeAction action = ChangeAction::none;
   bool is_live = false;
+  std::string old = {};  // a JSON object, or empty for null
 };
 
 enum class ChangeNote : std::uint8_t {
   owed,      // the database has refused the record's live event, and may store it later
+  unshown,   // the view omitted the record at its live event; this note lasts a day
   reported,  // the row came from elsewhere, and its live event has had its change
 };
 using ChangeNotes = std::map<std::string, ChangeNote>;  // by URI
+
+// The columns of a table that refer to a record or an account, and their form in the column `old`.
+class ReferenceColumns {
+ public:
+  explicit ReferenceColumns(const SqlTable& table);
+
+  // Leaves out the columns that the database does not have yet.
+  void keep_only(const Database::Texts& stored);
+  // Follows another expression in a `select` of the rows `t`.
+  std::string selection() const;
+  std::size_t size() const { return names_.size(); }
+  // `selected`: the results of selection().
+  std::string to_json(std::span<const std::string> selected) const;
+
+ private:
+  Database::Texts names_;
+};
 
 // All calls run in the caller's transaction, and all but open() and is_on() need is_on(). The
 // arguments of the constructor outlive the object.
@@ -57,14 +76,19 @@ class ChangeTable {
   Result<std::int64_t> oldest_us();
 
   Result<ChangeNotes> notes_of(std::span<const std::string> uris);
+  // The URIs of these accounts' rows that have the note `unshown`.
+  Result<Database::Texts> unshown_rows(const SqlTable& table, std::span<const std::string> dids);
   Result<void> set_notes(const ChangeNotes& notes);
   Result<void> remove_notes(std::span<const std::string> uris);
 
  private:
   Result<void> create();
-  // A change that is not live for each row `t` of `source`, which follows `from`.
-  Result<void> add_rows(const std::string& table, const std::string& source, ChangeAction action);
+  // For a table that release 0.9 has created.
+  Result<void> add_missing_column(std::string_view table, const SqlColumn& column);
   Result<void> add_changed_conditions();
+  // The changes of the rows whose column `reasons` is not null, as the view shows or omits them.
+  Result<void> add_invalid_rows(const DatabaseLayout::Table& table, const std::string& reasons,
+                                const ReferenceColumns& references, bool are_shown);
 
   Database& database_;
   const DatabaseLayout& layout_;
@@ -73,6 +97,7 @@ class ChangeTable {
   std::int64_t live_since_us_ = 0;
   std::int64_t next_id_ = 1;
   std::int64_t notified_id_ = 1;  // `next_id_` at the last finish()
+  std::int64_t notes_swept_us_ = 0;
 };
 
 }  // namespace varve::database

@@ -10,14 +10,17 @@
 #include "base/format.hpp"
 #include "base/in_quotes.hpp"
 #include "base/whole_number.hpp"
+#include "database/interface/labelers.hpp"
 #include "database/rows/writer.hpp"
 
 namespace varve::database {
 
 namespace {
 
-// About 20 MB. It exceeds a batch of events, so only a load or a sweep is compared in parts.
-constexpr std::size_t k_max_watched_keys = 50'000;
+// It exceeds a batch of events, so only a load or a sweep is compared in parts.
+constexpr std::size_t k_max_watched_bytes = std::size_t{24} << 20;
+// What a row or an account takes, without its references.
+constexpr std::size_t k_watched_key_bytes = 450;
 // A change without an event, such as that of a record which has waited, follows the others.
 constexpr std::uint64_t k_no_event_seq = UINT64_MAX;
 
@@ -25,10 +28,12 @@ enum StateColumn : std::uint8_t {
   k_state_uri,
   k_state_public,
   k_state_hidden,
+  k_state_labeled,
+  k_state_account_labeled,
   k_state_did,
   k_state_cid,
   k_state_seq,
-  k_state_values
+  k_state_references  // and then the other values
 };
 
 }  // namespace
@@ -49,6 +54,10 @@ const ChangeWatch::Events& ChangeWatch::events_of(const std::string& key) const 
   static constexpr Events k_none{k_no_event_seq};
   const auto found = events_.find(key);
   return found != events_.end() ? found->second : k_none;
+}
+
+bool ChangeWatch::is_live(const std::string& key) const {
+  return events_of(key).is_live || live_labels_.contains(key);
 }
 
 Result<void> ChangeWatch::see_events(const PendingChanges& changes) {
@@ -80,17 +89,18 @@ Result<void> ChangeWatch::see_events(const PendingChanges& changes) {
 // As in DatabaseLayout::view_query(), without the account.
 std::string ChangeWatch::public_condition(const Table& table) const {
   return base::format(
-      "not exists (select 1 from {} r where r.uri = t.uri and r.action = 'delete'){}",
-      layout_.own("varve_rejected"),
+      "not exists (select 1 from {} r where r.uri = t.uri and r.action = 'delete') and not {}{}",
+      layout_.own("varve_rejected"), layout_.is_labeled("t.uri"),
       table.validation.hides ? " and t." + base::in_quotes(table.validation.column) + " is null"
                              : "");
 }
 
 Result<void> ChangeWatch::read_states(const Table& table, std::span<const std::string> uris,
                                       bool with_values, States& states) {
-  std::string values;
+  const ReferenceColumns references(table);
+  std::string values = with_values ? references.selection() : "";
   for (const SqlColumn& column : table.columns) {
-    if (with_values && column.field >= store::k_feed_keys) {
+    if (with_values && column.field >= store::k_feed_keys && !column.is_reference) {
       // Only a null then reads as an empty text.
       values += base::format(", '=' || cast(t.{} as text)", base::in_quotes(column.name));
     }
@@ -98,33 +108,53 @@ Result<void> ChangeWatch::read_states(const Table& table, std::span<const std::s
   VARVE_ASSIGN(
       Database::Rows rows,
       database_.query_keys(
-          base::format("select t.uri, (select 1 where {}), (select 1 from {} a where a.did "
-                       "= t.did and a.hidden), t.did, t.{}, t.seq{} from {} t where t.uri {}",
-                       public_condition(table), layout_.own("accounts"), base::in_quotes(table.cid),
-                       values, base::in_quotes(table.name), database_.dialect().is_key),
+          base::format(
+              "select t.uri, (select 1 where {}), (select 1 from {} a where a.did = t.did and "
+              "a.hidden), (select 1 where {}), (select 1 where {}), t.did, t.{}, t.seq{} from {} t "
+              "where t.uri {}",
+              public_condition(table), layout_.own("accounts"), layout_.is_labeled("t.uri"),
+              layout_.is_labeled("t.did"), base::in_quotes(table.cid), values,
+              base::in_quotes(table.name), database_.dialect().is_key),
           uris));
   for (Database::Texts& row : rows) {
+    const auto has = [&](StateColumn column) { return !row[column].empty(); };
+    const auto selected = std::span(row).subspan(k_state_references);
     std::string joined;
-    for (const std::string& value : std::span(row).subspan(k_state_values)) {
+    for (const std::string& value : selected) {
       joined.append(value).push_back('\0');
     }
-    states[std::move(row[k_state_uri])] = {
-        .is_public = !row[k_state_public].empty(),
-        .is_account_hidden = !row[k_state_hidden].empty(),
-        .did = std::move(row[k_state_did]),
-        .cid = std::move(row[k_state_cid]),
-        .seq = base::whole_number<std::uint64_t>(row[k_state_seq]),
-        .values = base::xxh3_64(base::as_bytes(joined))};
+    RowState& state = states[std::move(row[k_state_uri])];
+    state = {.is_public = has(k_state_public),
+             .is_account_hidden = has(k_state_hidden) || has(k_state_account_labeled),
+             .is_labeled = has(k_state_labeled) || has(k_state_account_labeled),
+             .did = std::move(row[k_state_did]),
+             .cid = std::move(row[k_state_cid]),
+             .seq = base::whole_number<std::uint64_t>(row[k_state_seq]),
+             .values = base::xxh3_64(base::as_bytes(joined))};
+    if (with_values && state.is_public) {
+      state.references = references.to_json(selected.first(references.size()));
+      watched_bytes_ += state.references.size();
+    }
   }
   return {};
 }
 
-Result<std::set<std::string>> ChangeWatch::hidden_among(std::span<const std::string> dids) {
-  VARVE_ASSIGN(const auto hidden,
-               database_.for_keys(base::format("select did from {} where did {} and hidden",
-                                               layout_.own("accounts"), database_.dialect().is_key),
-                                  dids));
-  return std::set(hidden.begin(), hidden.end());
+// A labeled account need not have a row in `accounts`.
+Result<ChangeWatch::AccountStates> ChangeWatch::read_accounts(std::span<const std::string> dids) {
+  VARVE_ASSIGN(
+      const auto rows,
+      database_.query_keys(
+          base::format("select k.did, (select 1 from {} a where a.did = k.did and a.hidden), "
+                       "(select 1 where {}) from (select {} as did) k",
+                       layout_.own("accounts"), layout_.is_labeled("k.did"),
+                       database_.dialect().each_key),
+          dids));
+  AccountStates states;
+  for (const Database::Texts& row : rows) {
+    const bool is_labeled = !row[2].empty();
+    states[row[0]] = {.is_hidden = !row[1].empty() || is_labeled, .is_labeled = is_labeled};
+  }
+  return states;
 }
 
 Result<void> ChangeWatch::watch_rows(const Table& table, std::span<const std::string> uris) {
@@ -138,15 +168,33 @@ Result<void> ChangeWatch::watch_rows(const Table& table, std::span<const std::st
       unseen.push_back(uri);
     }
   }
+  watched_bytes_ += unseen.size() * k_watched_key_bytes;
   return read_states(table, unseen, true, states);
 }
 
 Result<void> ChangeWatch::watch_accounts(std::span<const std::string> dids) {
-  VARVE_ASSIGN(const auto hidden, hidden_among(dids));
-  for (const std::string& did : dids) {
-    was_hidden_.try_emplace(did, hidden.contains(did));
-  }
+  VARVE_ASSIGN(AccountStates now, read_accounts(dids));
+  const std::size_t known = accounts_.size();
+  accounts_.merge(now);
+  watched_bytes_ += (accounts_.size() - known) * k_watched_key_bytes;
   return {};
+}
+
+Result<void> ChangeWatch::watch_labels(std::span<const std::string> subjects, bool is_live) {
+  if (!is_on()) {
+    return {};
+  }
+  if (is_live) {
+    live_labels_.insert(subjects.begin(), subjects.end());
+  }
+  std::map<std::string_view, Database::Texts> by_collection;
+  for (const std::string& subject : subjects) {
+    by_collection[collection_of_subject(subject)].push_back(subject);
+  }
+  for (const Table& table : layout_.tables) {
+    VARVE_TRY(watch_rows(table, by_collection[table.collection]));
+  }
+  return watch_accounts(by_collection[""]);
 }
 
 Result<void> ChangeWatch::watch(const SqlTable& table, std::span<const std::string> keys) {
@@ -235,21 +283,32 @@ void ChangeWatch::compare_row(const Table& table, const std::string& uri, const 
   const Events& events = events_of(uri);
   const bool is_first_event =
       events.has_live_create && came_from_elsewhere(before) && note != ChangeNote::reported;
-  const ChangeAction action = judge_change(before, after, is_first_event);
-  const bool is_paid = note == ChangeNote::owed && !after.cid.empty() && after.cid != before.cid;
+  const bool has_new_version = !after.cid.empty() && after.cid != before.cid;
+  const bool is_paid = note == ChangeNote::owed && has_new_version;
+  // The end of a label is never live, so a label also ends the wait.
+  const bool is_labeled = before.is_labeled || after.is_labeled;
+  const bool is_first_shown = note == ChangeNote::unshown && after.is_shown() && !is_labeled;
+  const ChangeAction action = judge_change(before, after, is_first_event || is_first_shown);
   if (action != ChangeAction::none) {
-    const std::string& did = action == ChangeAction::remove ? before.did : after.did;
+    const std::string& did = after.did.empty() ? before.did : after.did;
     const Events& account = events_of(did);
-    const bool has_ended = action == ChangeAction::remove && account.has_live_end;
+    const bool has_ended = !after.is_public && account.has_live_end;
+    const bool has_live_cause = is_live(uri) || is_paid || is_first_shown || has_ended;
+    const bool ends_label = action == ChangeAction::create && before.is_labeled;
     findings.changes.push_back(
-        {{table.name, uri, did, action, events.is_live || is_paid || has_ended},
+        {{table.name, uri, did, action, has_live_cause && !ends_label, before.references},
          has_ended ? std::min(events.first_seq, account.first_seq) : events.first_seq});
   }
+  const bool arrives_live = is_first_event || is_paid || (events.is_live && before.cid.empty());
   if (findings.refused.contains(uri)) {
     findings.new_notes[uri] = ChangeNote::owed;
-  } else if (!after.cid.empty() && events.has_live_create && came_from_elsewhere(after)) {
+  } else if (!after.cid.empty() && arrives_live && !after.is_shown() && !is_labeled) {
+    findings.new_notes[uri] = ChangeNote::unshown;
+  } else if (!after.cid.empty() && (events.has_live_create || is_first_shown) &&
+             came_from_elsewhere(after)) {
     findings.new_notes[uri] = ChangeNote::reported;
-  } else if (note && (is_paid || (after.did.empty() && !events.ends_in_put))) {
+  } else if (note && (is_paid || is_first_shown || (note == ChangeNote::unshown && is_labeled) ||
+                      (after.did.empty() && !events.ends_in_put))) {
     findings.ended_notes.push_back(uri);
   }
 }
@@ -260,8 +319,9 @@ Result<void> ChangeWatch::compare_rows(const Table& table, States& watched, Find
   for (auto& [uri, before] : watched) {
     (before.is_public ? old_uris : new_uris).push_back(uri);
     // The status may have changed before the row was watched.
-    if (const auto account = was_hidden_.find(before.did); account != was_hidden_.end()) {
-      before.is_account_hidden = account->second;
+    if (const auto account = accounts_.find(before.did); account != accounts_.end()) {
+      before.is_account_hidden = account->second.is_hidden;
+      before.is_labeled |= account->second.is_labeled;
     }
   }
   States now;
@@ -294,12 +354,14 @@ Result<void> ChangeWatch::compare_rows(const Table& table, States& watched, Find
 
 Result<void> ChangeWatch::compare_accounts(Findings& findings) {
   Database::Texts dids;
-  for (const auto& [did, was_hidden] : was_hidden_) {
+  for (const auto& [did, before] : accounts_) {
     dids.push_back(did);
   }
-  VARVE_ASSIGN(const auto hidden, hidden_among(dids));
-  std::erase_if(dids,
-                [&](const std::string& did) { return was_hidden_[did] == hidden.contains(did); });
+  VARVE_ASSIGN(AccountStates now, read_accounts(dids));
+  std::erase_if(
+      dids, [&](const std::string& did) { return accounts_[did].is_hidden == now[did].is_hidden; });
+  Database::Texts returned = dids;
+  std::erase_if(returned, [&](const std::string& did) { return now[did].is_hidden; });
   std::set<std::string> with_rows;
   for (const Table& table : layout_.tables) {
     if (new_tables_.contains(&table)) {
@@ -307,30 +369,33 @@ Result<void> ChangeWatch::compare_accounts(Findings& findings) {
     }
     VARVE_ASSIGN(const auto found,
                  database_.for_keys(
-                     base::format("select a.did from {} a where a.did {} and exists (select 1 from "
-                                  "{} t where t.did = a.did and {})",
-                                  layout_.own("accounts"), database_.dialect().is_key,
-                                  base::in_quotes(table.name), public_condition(table)),
+                     base::format("select k.did from (select {} as did) k where exists (select 1 "
+                                  "from {} t where t.did = k.did and {})",
+                                  database_.dialect().each_key, base::in_quotes(table.name),
+                                  public_condition(table)),
                      dids));
     with_rows.insert(found.begin(), found.end());
+    VARVE_ASSIGN(const auto unshown, table_.unshown_rows(table, returned));
+    VARVE_TRY(watch_rows(table, unshown));
   }
   for (const std::string& did : with_rows) {
-    const Events& events = events_of(did);
-    const ChangeAction action = hidden.contains(did) ? ChangeAction::hide : ChangeAction::show;
+    const ChangeAction action = now[did].is_hidden ? ChangeAction::hide : ChangeAction::show;
     findings.changes.push_back(
-        {{layout_.accounts.name, "", did, action, events.is_live}, events.first_seq});
+        {{layout_.accounts.name, "", did, action, is_live(did) && !accounts_[did].is_labeled},
+         events_of(did).first_seq});
   }
   return {};
 }
 
 Result<void> ChangeWatch::compare() {
   Findings findings;
+  VARVE_TRY(compare_accounts(findings));
   for (auto& [table, watched] : rows_) {
     VARVE_TRY(compare_rows(*table, watched, findings));
   }
-  VARVE_TRY(compare_accounts(findings));
   rows_.clear();
-  was_hidden_.clear();
+  accounts_.clear();
+  watched_bytes_ = 0;
   std::ranges::sort(findings.changes, {}, [](const Found& one) {
     return std::tie(one.seq, one.change.table, one.change.uri, one.change.did);
   });
@@ -344,11 +409,7 @@ Result<void> ChangeWatch::compare() {
 }
 
 Result<void> ChangeWatch::write_if_full() {
-  std::size_t count = was_hidden_.size();
-  for (const auto& [table, watched] : rows_) {
-    count += watched.size();
-  }
-  if (count < k_max_watched_keys) {
+  if (watched_bytes_ < k_max_watched_bytes) {
     return {};
   }
   return compare();
@@ -374,8 +435,10 @@ Result<std::int64_t> ChangeWatch::write() {
   fetched_.reset();
   foreign_keys_.reset();
   new_tables_.clear();
+  live_labels_.clear();
   rows_.clear();
-  was_hidden_.clear();
+  accounts_.clear();
+  watched_bytes_ = 0;
   return oldest_us;
 }
 

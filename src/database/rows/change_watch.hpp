@@ -47,6 +47,8 @@ class ChangeWatch {
   Result<void> watch(const Table& table, std::span<const SqlRow> rows);
   // Watches the rows that a foreign key may delete together with these.
   Result<void> watch_children(const Table& table, std::span<const std::string> uris);
+  // Call it before labels of these URIs and DIDs start or end. Only a start can be live.
+  Result<void> watch_labels(std::span<const std::string> subjects, bool is_live);
   // All rows that the table has at the commit are new.
   void see_new_table(const Table& table);
 
@@ -66,6 +68,12 @@ class ChangeWatch {
     bool ends_in_put = false;
   };
   using States = std::unordered_map<std::string, RowState>;  // by URI
+  // The default is an account whose records are shown.
+  struct AccountState {
+    bool is_hidden = false;
+    bool is_labeled = false;
+  };
+  using AccountStates = std::map<std::string, AccountState>;  // by DID
   struct Found {
     NotedChange change;
     std::uint64_t seq = 0;  // decides the order
@@ -81,10 +89,11 @@ class ChangeWatch {
   Result<void> read_fetched_rows();
   bool came_from_elsewhere(const RowState& row) const;
   const Events& events_of(const std::string& key) const;
+  bool is_live(const std::string& key) const;
   std::string public_condition(const Table& table) const;
   Result<void> read_states(const Table& table, std::span<const std::string> uris, bool with_values,
                            States& states);
-  Result<std::set<std::string>> hidden_among(std::span<const std::string> dids);
+  Result<AccountStates> read_accounts(std::span<const std::string> dids);
   Result<void> watch_rows(const Table& table, std::span<const std::string> uris);
   // The URIs of a child and its parent in each row.
   Result<Database::Rows> children_by(const ForeignKey& key, std::span<const std::string> parents);
@@ -93,6 +102,7 @@ class ChangeWatch {
   Result<void> compare_rows(const Table& table, States& watched, Findings& findings);
   void compare_row(const Table& table, const std::string& uri, const RowState& before,
                    const RowState& after, std::optional<ChangeNote> note, Findings& findings) const;
+  // Also watches the rows that are owed a `create` by the return of their account.
   Result<void> compare_accounts(Findings& findings);
   Result<void> compare();
 
@@ -106,10 +116,12 @@ class ChangeWatch {
   std::optional<FetchedRows> fetched_;
   std::optional<std::vector<ForeignKey>> foreign_keys_;
   std::set<const Table*> new_tables_;
+  std::set<std::string> live_labels_;  // their subjects
 
   // Since the last comparison.
   std::map<const Table*, States> rows_;
-  std::map<std::string, bool> was_hidden_;  // by DID
+  AccountStates accounts_;
+  std::size_t watched_bytes_ = 0;
 };
 
 }  // namespace varve::database

@@ -286,8 +286,10 @@ std::string DatabaseLayout::own_name(std::string_view name) const {
   return own_table_name(prefix_, name);
 }
 
+// The concatenation hides the column's statistics from PostgreSQL. With more labels than rows, it
+// would expect every row to have one, and read all labels for each page.
 std::string DatabaseLayout::is_labeled(std::string_view subject) const {
-  return base::format("exists (select 1 from {} varve_label where varve_label.uri = {})",
+  return base::format("exists (select 1 from {} varve_label where varve_label.uri = {} || '')",
                       own(k_labels_table), subject);
 }
 

@@ -271,6 +271,7 @@ class CatalogBuilder {
     if (has_app_columns_) {
       add_app_columns(table);
     }
+    add_nested_references(table, catalog_.is_app, has_app_columns_);
     catalog_.tables.push_back(std::move(table));
     return {};
   }

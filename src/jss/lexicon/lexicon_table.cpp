@@ -19,6 +19,10 @@ namespace varve::jss {
 namespace {
 
 constexpr std::size_t k_max_lexicon_columns = 1000;  // SQLite allows 2,000
+// Each costs a database an index, and objects that refer to each other have very many paths.
+constexpr std::size_t k_max_nested_references = 64;
+constexpr std::size_t k_max_reference_depth = 4;
+constexpr std::size_t k_max_searched_properties = 100'000;
 constexpr std::string_view k_creation_field = "createdAt";
 // The columns of every table, and names to which SQL or the exports give a meaning.
 constexpr std::array<std::string_view, 10> k_reserved_columns{
@@ -55,7 +59,7 @@ FieldColumn property_column(std::string_view key, const NoteValue& property) {
   FieldColumn column{snake_case(key), json, {FieldColumn::Path{std::string(key)}}};
   if (type == "array" && property["items"]["type"].text() == "string") {
     column.type = text_list;
-  } else if (type == "ref" && property["ref"].text().starts_with("com.atproto.repo.strongRef")) {
+  } else if (type == "ref" && property["ref"].text().starts_with(k_strong_reference)) {
     column.type = text;
     column.paths.front().emplace_back("uri");
     end_in(column, "_uri");
@@ -101,6 +105,63 @@ FieldColumn cid_of_reference(FieldColumn column) {
   return column;
 }
 
+bool has_reference_format(const Rule& rule) {
+  return rule.kind == Rule::Kind::string && rule.format != nullptr &&
+         base::lists_word("at-identifier at-uri did", rule.format->name);
+}
+
+// Finds the references in the objects of a record. Arrays and unions have no single value.
+class NestedReferences {
+ public:
+  explicit NestedReferences(const Rules& rules) : rules_(rules) {}
+
+  void search(std::size_t object) {
+    open_.push_back(object);
+    for (const Rule::Part& part : rules_.rule(object).parts) {
+      if (++searched_ > k_max_searched_properties || found.size() == k_max_nested_references) {
+        break;
+      }
+      if (part.name != k_each_element && !(path_.empty() && part.name == k_creation_field)) {
+        path_.push_back(part.name);
+        visit(part);
+        path_.pop_back();
+      }
+    }
+    open_.pop_back();
+  }
+
+  struct Found {
+    FieldColumn column;
+    bool is_strong = false;
+  };
+  std::vector<Found> found;
+
+ private:
+  void visit(const Rule::Part& part) {
+    const Rule& rule = rules_.rule(part.rule);
+    if (!part.is_strong_reference && !has_reference_format(rule)) {
+      if (rule.kind == Rule::Kind::object && path_.size() < k_max_reference_depth &&
+          !std::ranges::contains(open_, part.rule)) {
+        search(part.rule);
+      }
+    } else if (path_.size() > 1) {  // a property of the record has its column already
+      FieldColumn column = *scalar_column(base::join(path_, "_"), "string",
+                                          part.is_strong_reference ? "at-uri" : rule.format->name);
+      column.paths = {path_};
+      if (part.is_strong_reference) {
+        column.paths.front().emplace_back("uri");
+      }
+      column.is_reference = true;
+      found.push_back({std::move(column), part.is_strong_reference});
+    }
+  }
+
+  const Rules& rules_;
+  FieldColumn::Path path_;
+  std::vector<std::size_t> open_;  // the objects along that path
+  std::size_t searched_ = 0;
+};
+
 // Adds the columns that belong to `column` to `added`.
 void complete_column(const TableSpec& table, FieldColumn& column, std::vector<FieldColumn>& added) {
   using enum FieldColumn::Type;
@@ -114,7 +175,6 @@ void complete_column(const TableSpec& table, FieldColumn& column, std::vector<Fi
     return;
   }
   if (table.is_builtin) {
-    column.is_reference = column.name.ends_with("_did");
     return;
   }
   const Rule::Part* const part = table.rules->property(table.collection, path.front());
@@ -122,8 +182,7 @@ void complete_column(const TableSpec& table, FieldColumn& column, std::vector<Fi
     return;
   }
   const Rule& rule = table.rules->rule(part->rule);
-  column.is_reference = column.type == text && rule.format != nullptr &&
-                        base::lists_word("at-identifier at-uri did", rule.format->name);
+  column.is_reference = column.type == text && has_reference_format(rule);
   if (part->takes_default && column.type != json) {
     column.default_cbor = encoded_default(rule);
   }
@@ -174,6 +233,25 @@ void add_app_columns(TableSpec& table) {
   for (FieldColumn& column : added) {
     choose_free_name(table, column);
     table.on_request.push_back(std::move(column));
+  }
+}
+
+void add_nested_references(TableSpec& table, bool as_default, bool with_cids) {
+  const Rules::Definition* const record = table.rules->find(table.collection);
+  if (record == nullptr || table.rules->rule(record->rule).kind != Rule::Kind::object) {
+    return;
+  }
+  NestedReferences references(*table.rules);
+  references.search(record->rule);
+  const auto add = [&](FieldColumn column, std::vector<FieldColumn>& columns) {
+    choose_free_name(table, column);
+    columns.push_back(std::move(column));
+  };
+  for (const auto& [column, is_strong] : references.found) {
+    add(column, as_default ? table.columns : table.on_request);
+    if (is_strong && with_cids) {
+      add(cid_of_reference(column), table.on_request);
+    }
   }
 }
 

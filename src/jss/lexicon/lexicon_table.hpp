@@ -27,6 +27,11 @@ const FieldColumn* other_creation_time(const TableSpec& table);
 // appends the columns on request for the record's key and the CIDs of strong references and blobs.
 void add_app_columns(TableSpec& table);
 
+// Appends a column for each reference inside an object of a lexicon's table, such as
+// `reply.parent`. Call it last, so that no other column changes its name or its position.
+// `with_cids`: a strong reference also gets the column on request for its CID.
+void add_nested_references(TableSpec& table, bool as_default, bool with_cids);
+
 // Appends the column on request that says why a record is invalid.
 void add_validation(TableSpec& table, std::shared_ptr<const Rules> rules, bool hides_invalid);
 

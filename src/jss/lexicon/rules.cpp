@@ -226,6 +226,8 @@ void Rules::link() {
         part.rule = is_usable ? named->rule : 0;
       }
       const bool is_direct = rules_[part.rule].kind != Rule::Kind::reference;
+      part.is_strong_reference =
+          !is_direct && rules_[part.rule].parts.front().name == k_strong_reference;
       part.rule = resolve(part.rule);
       part.takes_default = rules_[part.rule].default_value && (is_direct || part.is_required);
       part.is_required = part.is_required && !part.takes_default;

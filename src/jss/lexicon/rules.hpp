@@ -43,6 +43,7 @@ struct Rule {
     bool is_nullable = false;
     // Bluesky's library applies the default of a referenced definition only if it is required.
     bool takes_default = false;
+    bool is_strong_reference = false;  // whether or not the lexicons define that type
   };
   struct Range {
     std::int64_t least = INT64_MIN;
@@ -62,6 +63,8 @@ struct Rule {
 
   const Part* find_part(std::string_view name) const;
 };
+
+inline constexpr std::string_view k_strong_reference = "com.atproto.repo.strongRef";
 
 // "org.example.post" for "lex:org.example.post#main".
 std::string_view definition_name(std::string_view reference);

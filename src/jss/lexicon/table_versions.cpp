@@ -66,6 +66,7 @@ FieldColumn earlier_column(const std::string& collection, std::string_view value
     return {};
   }
   add_app_columns(*earlier);
+  add_nested_references(*earlier, true, true);
   for (auto* const columns : {&earlier->columns, &earlier->on_request}) {
     for (FieldColumn& column : *columns) {
       const bool is_property = !column.paths.empty() && !column.paths.front().empty();

@@ -17,6 +17,7 @@
 #include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/log_schema.hpp"
+#include "jss/payload/marker_body.hpp"
 #include "jss/state/tombstones.hpp"
 
 namespace varve::jss {
@@ -230,6 +231,17 @@ class CidWriter {
   std::vector<base::Sha256> digests_;
 };
 
+// In a table's log, the kind `account` stands for the deletion of an account.
+std::string_view kind_in_table(const Batch& log, std::size_t row) {
+  if (log.columns[k_log_kind].value<std::uint8_t>(row) == std::to_underlying(Kind::account)) {
+    const base::ByteSpan payload = base::as_bytes(log.columns[k_log_payload].bytes(row));
+    if (!is_account_deletion(payload)) {
+      return MarkerBody::read(payload).is_hidden() ? "hidden" : "shown";
+    }
+  }
+  return log.columns[k_log_kind].bytes(row);
+}
+
 ColumnType column_type_of(FieldColumn::Type type) {
   switch (type) {
     case FieldColumn::Type::integer:
@@ -313,12 +325,15 @@ bool TableRowMaker::is_version(const Batch& log, std::size_t row) const {
          log.columns[k_log_collection].bytes(row) == table_.collection;
 }
 
-bool TableRowMaker::changes_table(const Batch& log, std::size_t row) const {
+bool TableRowMaker::changes_table(const Batch& log, std::size_t row, bool with_statuses) const {
   const auto kind = log.columns[k_log_kind].value<std::uint8_t>(row);
   if (is_commit(kind)) {
     return log.columns[k_log_collection].bytes(row) == table_.collection;
   }
-  return ends_account(kind, base::as_bytes(log.columns[k_log_payload].bytes(row)));
+  const base::ByteSpan payload = base::as_bytes(log.columns[k_log_payload].bytes(row));
+  return ends_account(kind, payload) ||
+         (with_statuses && kind == std::to_underlying(Kind::account) &&
+          MarkerBody::read(payload).active.has_value());
 }
 
 Batch TableRowMaker::make(const Batch& log, std::span<const std::uint32_t> rows) const {
@@ -389,7 +404,7 @@ Batch TableRowMaker::make(const Batch& log, std::span<const std::uint32_t> rows)
       }
     }
     if (kind_at) {
-      builder.add_bytes(*kind_at, from[k_log_kind].bytes(row));
+      builder.add_bytes(*kind_at, kind_in_table(log, row));
     }
     builder.end_row();
   }

@@ -28,7 +28,8 @@ class TableRowMaker {
   // Whether a row of the log is a version of one of the table's records.
   bool is_version(const Batch& log, std::size_t row) const;
   // The same, or the row ends records: a delete in the collection, or the end of an account.
-  bool changes_table(const Batch& log, std::size_t row) const;
+  // `with_statuses` also admits a row that hides or shows an account.
+  bool changes_table(const Batch& log, std::size_t row, bool with_statuses) const;
   Batch make(const Batch& log, std::span<const std::uint32_t> rows) const;
 
  private:

@@ -63,8 +63,11 @@ const std::vector<TableSpec>& builtin_tables() {
       return spec;
     };
     const std::string each(k_each_element);
-    const FieldColumn subject_uri{"subject_uri", text, {Path{"subject", "uri"}}};
-    const FieldColumn subject_did{"subject_did", text, {Path{"subject"}}};
+    const auto reference = [](const char* name, std::vector<Path> paths) {
+      return FieldColumn{.name = name, .paths = std::move(paths), .is_reference = true};
+    };
+    const FieldColumn subject_uri = reference("subject_uri", {Path{"subject", "uri"}});
+    const FieldColumn subject_did = reference("subject_did", {Path{"subject"}});
     std::vector specs{
         table("posts", "app.bsky.feed.post",
               {{"text", text, {Path{"text"}}},
@@ -76,11 +79,10 @@ const std::vector<TableSpec>& builtin_tables() {
                 text_set,
                 {Path{"facets", each, "features", each, "uri"}, Path{"embed", "external", "uri"},
                  Path{"embed", "media", "external", "uri"}}},
-               {"reply_root_uri", text, {Path{"reply", "root", "uri"}}},
-               {"reply_parent_uri", text, {Path{"reply", "parent", "uri"}}},
-               {"quoted_uri",
-                text,
-                {Path{"embed", "record", "uri"}, Path{"embed", "record", "record", "uri"}}}}),
+               reference("reply_root_uri", {Path{"reply", "root", "uri"}}),
+               reference("reply_parent_uri", {Path{"reply", "parent", "uri"}}),
+               reference("quoted_uri", {Path{"embed", "record", "uri"},
+                                        Path{"embed", "record", "record", "uri"}})}),
         table("likes", "app.bsky.feed.like", {subject_uri}),
         table("reposts", "app.bsky.feed.repost", {subject_uri}),
         table("follows", "app.bsky.graph.follow", {subject_did}),

@@ -42,7 +42,7 @@ struct FieldColumn {
   // Both concern the property with which the first path begins.
   std::string default_cbor = {};  // the value if a record omits it
   RuleVersions checked_by = {};   // if there are any, the value is null unless one accepts it
-  bool is_reference = false;      // to a record or an account; set only for an application
+  bool is_reference = false;      // to a record or an account
 };
 
 struct TableSpec {

@@ -7,7 +7,7 @@ import subprocess
 import unittest
 
 import pages
-from evolving import CID, Evolving, OnPostgres
+from evolving import CID, Evolving, OnPostgres, databases
 from recording import wait_until
 
 PACKAGES = pathlib.Path(os.environ["PACKAGES"])
@@ -57,6 +57,37 @@ class AnyHandler:
         wait_until(lambda: not self.values("select 1 from varve_changes"))
         self.assertEqual(set(self.values("select * from notifications")), expected)
 
+    def test_the_count_stays_exact(self):
+        bob, cy = (self.network.add_account(self.server) for _ in range(2))
+        first, second = (f"at://{self.ada.did}/{POST}/{key}" for key in "pq")
+
+        def like(account, key, uri):
+            account.put(LIKE, key, {"subject": {"uri": uri, "cid": CID}})
+
+        def expect(*counts):
+            self.feed()
+            wait_until(lambda: not self.values("select 1 from varve_changes"))
+            self.assertEqual(self.values("select likes from like_counts order by subject_uri"),
+                             list(counts))
+
+        self.feed()
+        self.start_handler()
+        like(bob, "a", first)
+        like(bob, "again", first)
+        like(cy, "a", first)
+        expect(2)
+        like(cy, "a", second)
+        expect(1, 1)
+        bob.set_status("deactivated")
+        expect(0, 1)
+        bob.set_status(None)
+        cy.delete(LIKE, "a")
+        expect(1, 0)
+        bob.set_status("takendown")
+        self.feed()
+        bob.set_status("deleted")
+        expect(0, 0)
+
 
 class Example(AnyHandler):
     def test_it_may_start_before_the_feed(self):
@@ -74,7 +105,19 @@ class Sqlite(Example, Evolving):
 
 
 class Postgres(OnPostgres, Example, Evolving):
-    pass
+    @unittest.skipUnless(databases.PGBOUNCER, "pgbouncer is not installed")
+    def test_it_gets_changes_through_a_pooler_that_drops_notifications(self):
+        self.ada.put(POST, "p", {"text": "hello"})
+        self.feed()
+        like = {"subject": {"uri": f"at://{self.ada.did}/{POST}/p", "cid": CID}}
+        port = self.enterContext(self.postgres.pooler())
+        self.db.target[-1] += f"&port={port}"
+        self.start_handler()
+        wait_until(lambda: not self.values("select 1 from varve_changes"))
+        for count in 1, 2:
+            self.network.add_account(self.server).put(LIKE, "l", like)
+            self.feed()
+            self.await_notifications(count)
 
 
 class Guide(AnyHandler, Evolving):

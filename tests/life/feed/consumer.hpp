@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <format>
 #include <functional>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -33,6 +34,7 @@ class ChangeConsumer {
 
   // The application has deleted this row itself. FeedApplication judges whether it may return.
   void forget(const std::string& uri) {
+    forgotten_.insert(uri);
     query("delete from copied where uri = $1", {uri});
     query(
         "update handled set is_live_record = 0 where id = "
@@ -52,6 +54,7 @@ class ChangeConsumer {
 
   void handle_changes() {
     query("begin");
+    judge_counting();
     for (const auto& change :
          query("select id, table_name, uri, did, action, (select 1 where live) "
                "from varve_changes order by id")) {
@@ -103,6 +106,26 @@ class ChangeConsumer {
     }
   }
 
+  // A counter adds for a `create` without `old`, and subtracts for a `delete`, so neither may come
+  // twice. It counts an account again if that is hidden or shown.
+  void judge_counting() {
+    std::map<std::string, bool> is_counted;
+    for (const auto& change :
+         query("select uri, action, (select 1 where c.old is not null), (select 1 from copied "
+               "where uri = c.uri) from varve_changes c where did not in (select did from "
+               "varve_changes where uri is null) order by id")) {
+      const std::string& action = change[1];
+      const bool has_old = !change[2].empty();
+      bool& counted = is_counted.try_emplace(change[0], !change[3].empty()).first->second;
+      VARVE_RULE(one_meaning, has_old || action == "create", change[0] + " lacks `old`");
+      VARVE_RULE(one_meaning,
+                 counted == (has_old && action != "erase") || forgotten_.contains(change[0]),
+                 std::format("{} has the change {}, although it was {}in its view", change[0],
+                             action, counted ? "" : "not "));
+      counted = action == "create" || action == "update";
+    }
+  }
+
   // Each version that was written since the start allows one live change. A resync only repeats a
   // version, and a history has older ones. But only its `sync` shows that a create is a repeat.
   void judge_live(const std::string& uri) {
@@ -120,8 +143,7 @@ class ChangeConsumer {
         told_beforehand,
         live.size() <= written ||
             (live.size() <= written + unmarked && life_.excuse("resync without its start")) ||
-            (live.size() <= written + unmarked + replayed &&
-             life_.meet_known_failure("replayed loss")),
+            (live.size() <= written + unmarked + replayed && life_.excuse("replayed loss")),
         std::format("{} has had {} live changes, but only {} writes since the start", uri,
                     live.size(), written));
   }
@@ -131,6 +153,7 @@ class ChangeConsumer {
   database::Database& sql_;
   const std::int64_t start_us_;
   const VersionTest may_be_replayed_;
+  std::set<std::string> forgotten_;     // the application has deleted their rows at some time
   std::set<std::size_t> without_sync_;  // the events of resyncs whose start the stream has dropped
 };
 

@@ -134,7 +134,8 @@ def duckdb_fold(archive: pathlib.Path, scratch: pathlib.Path) -> Callable[[], Us
     table = scratch / "log.arrow"
     varve("export", archive, "--to", "arrow", "-o", table,
           "--columns", "seq,kind,did,collection,rkey,rev,payload")
-    rows = subprocess.check_output([VARVE, "sql", "--csv", archive, "select count(*) from state"])
+    rows = subprocess.check_output(
+        [VARVE, "sql", "--csv", "--include-hidden", archive, "select count(*) from state"])
 
     def fold() -> Usage:
         answer = subprocess.check_output([sys.executable, "-c", DUCKDB_FOLD, table])

@@ -150,7 +150,7 @@ class Questions:
         self.note("a grouped count, of that with a second order", plain / with_ties, "times")
 
     def recorder(self) -> None:
-        """Records one segment from a local server, and indexes it as `record --index` does."""
+        """Records one segment from a local server, and indexes it as the recorder does."""
         programs = {"": VARVE, ", the earlier release": self.arguments.earlier}
         events, address = min(self.events, RECORDED_EVENTS), free_address()
         with scratch_directory() as scratch:
@@ -160,7 +160,7 @@ class Questions:
                 assert server.stdout
                 server.stdout.readline()
                 recording = run(VARVE, "record", f"http://{address}", copy, "--from", 1,
-                                "--limit", events)
+                                "--limit", events, "--no-index")
             run(VARVE, "seal", copy)
             self.note("recording a million events", recording.processor * 1e6 / events, "s")
             for name, program in programs.items():

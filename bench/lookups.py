@@ -5,8 +5,13 @@
 As on the real network, every block has account events, profiles, and likes of the busiest account.
 The last 1 % of the events are in the active segment. Bytes are those of the whole command's read
 calls, so they include the index and do not depend on the machine's speed.
+
+It also compares the cost of omitting the hidden accounts with that of a program that includes them:
+release 0.9 if --earlier or VARVE_EARLIER names it, and otherwise this one with --include-hidden.
 """
+import argparse
 import json
+import os
 import pathlib
 import random
 import subprocess
@@ -75,9 +80,31 @@ def generate(archive: pathlib.Path, events: int) -> dict[str, str]:
     return uris
 
 
+def compare_hiding(arguments: argparse.Namespace, report: Report, archive: pathlib.Path,
+                   state: str) -> None:
+    words = ["sql", "--csv", "--threads", 1, archive]
+    peer = [arguments.earlier, *words] if arguments.earlier else [VARVE, *words, "--include-hidden"]
+    scans = {"a count of the posts": "select count(*) from posts",
+             "the posts' texts": "select max(text) from posts",
+             "a count of the state": "select count(*) from state"}
+    for name, statement in scans.items():
+        if arguments.only in name:
+            pairs = [(run(VARVE, *words, statement).processor, run(*peer, statement).processor)
+                     for _ in range(arguments.rounds)]
+            ours, theirs = map(min, zip(*pairs, strict=True))
+            report.note(f"{name}, {state}, processor time of that with hidden accounts",
+                        ours / theirs, "times")
+    name = "the newest 2,000 posts"
+    if arguments.only in name:
+        newest = "select uri, text from posts order by seq desc limit 2000"
+        report.note(f"{name}, {state}, bytes of that with hidden accounts",
+                    run(VARVE, *words, newest).read / run(*peer, newest).read, "times")
+
+
 def main() -> None:
     parser = options(__doc__)
     parser.add_argument("--millions", type=float, default=1, help="events in the archive")
+    parser.add_argument("--earlier", default=os.environ.get("VARVE_EARLIER"), help="its program")
     arguments = parser.parse_args()
     report = Report("lookups")
     with scratch_directory() as scratch:
@@ -88,7 +115,8 @@ def main() -> None:
         newest = "select uri, text from posts order by seq desc limit 50"
         joined = "select text, display_name from posts p join profiles using (did) where p.uri = "
         questions = {"the newest 50 posts": (50, [newest]),
-                     "the newest 50 posts with --active-only": (50, ["--active-only", newest])}
+                     "the newest 50 posts with --include-hidden":
+                         (50, ["--include-hidden", newest])}
         for name, uri in uris.items():
             for engine in ("duckdb", "sqlite"):
                 words = ["--engine", engine, f"{joined}'{uri}'"]
@@ -103,6 +131,7 @@ def main() -> None:
                 if answer.count("\n") != rows or answers.setdefault(name, answer) != answer:
                     raise SystemExit(f"{name}, {state}: the answer is wrong")
                 report.note(f"{name}, {state}", cost.read / size, "archives")
+            compare_hiding(arguments, report, archive, state)
             run(VARVE, "index", archive)
     report.write(arguments.json)
 

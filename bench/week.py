@@ -278,19 +278,18 @@ class Week:
             self.index_upkeep(history)
 
     def index_upkeep(self, history: pathlib.Path) -> None:
-        """The service's six hours, with and without --index: recording, and one compaction."""
+        """The service's six hours, with and without an index: recording, and one compaction."""
         self.publish(STEP)
         week_bytes = sum(file.stat().st_size for file in history.glob("*.jss"))
         service = []
-        variants: dict[str, list[str]] = {"without an index": [], "with an index": ["--index"]}
-        for name, more in variants.items():
+        for name, more in (("without an index", ["--no-index"]), ("with an index", [])):
             link_archive([*sorted(history.glob("*.jss"))[-PASS_SEGMENTS:],
                           history / "varve-compaction.json"], self.feed)
-            if more:
+            if not more:
                 run(VARVE, "index", self.feed)
             recording = run(VARVE, "record", f"http://{self.server}", self.feed, *more,
                             "--idle-exit", "2s")
-            if more and json.loads(run(VARVE, "index", "--json", self.feed).output)["actions"]:
+            if not more and json.loads(run(VARVE, "index", "--json", self.feed).output)["actions"]:
                 raise SystemExit("the recorder has left a segment without an index")
             scale = week_bytes / self.size()
             compaction = run(VARVE, "compact", self.feed)

@@ -19,6 +19,10 @@ using fuzz::require;
 
 constexpr const char* k_index_path = "/a/varve-index/seg_0000000000.idx";
 
+constexpr std::string_view k_inactive =
+    "\xa1"
+    "factive\xf4";  // {"active": false}
+
 struct IndexedArchive {
   IndexedArchive() {
     require(jss::Writer::create(files, "/a").has_value());
@@ -26,7 +30,8 @@ struct IndexedArchive {
     for (int row = 0; row < 900; ++row) {
       const std::string did = "did:plc:" + std::to_string(row);
       jss::Event event;
-      event.kind = 4;
+      event.kind = row % 30 == 0 ? 5 : 4;
+      event.payload = event.kind == 5 ? base::as_bytes(k_inactive) : base::ByteSpan();
       event.did = did;
       require(writer->append(event).has_value());
       keys.push_back(jss::IndexKey::account(did));
@@ -88,6 +93,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto blocks = index->blocks(made.keys);
     require(blocks || !verifies);
     require(!blocks || blocks->empty() || blocks->back() < made.segment->head.header.block_count);
+    const bool has_statuses = index->read_statuses([](std::string_view, bool) {}).has_value();
+    require(has_statuses || !verifies || index->status_list_form() != jss::StatusListForm::listed);
     const auto checksums = index->block_checksums(*made.segment);
     require(checksums || !verifies || !index->has_annex());
     for (std::size_t block = 0; checksums && block < made.segment->footer->index->size(); ++block) {

@@ -29,7 +29,8 @@ Settings read_settings(const jss::NoteValue& json) {
                                                        : KeepReason::unknown;
   settings.compact_every =
       std::chrono::microseconds(json["compact_every_us"].as<std::int64_t>().value_or(0));
-  settings.index = json["index"].as<bool>().value_or(false);
+  // Release 0.9 reads only `index`, which it has stored as false without being asked.
+  settings.index = !json["no_index"].as<bool>().value_or(false);
   settings.collections.is_all = !json["collections"].is_array();
   for (const jss::NoteValue& name : json["collections"].items()) {
     settings.collections.names.insert(name.text());
@@ -70,6 +71,7 @@ std::string note_text(const Note& note) {
       .set("keep_reason", k_keep_reasons.at(static_cast<std::size_t>(settings.keep_reason)))
       .set("compact_every_us", serve::in_us(settings.compact_every))
       .set("index", settings.index)
+      .set("no_index", !settings.index)
       .set("collections",
            settings.collections.is_all ? Json() : Json(Json::Array(names.begin(), names.end())))
       .set("lists_accounts", settings.lists_accounts)

@@ -56,7 +56,7 @@ void combine_upkeep(ArchiveOrigin origin, const AskedSettings& asked, CombinedSe
         "remove them");
   }
   settings.compact_every = asked.compact_every.value_or(settings.compact_every);
-  settings.index = asked.index.value_or(settings.index);
+  settings.index = asked.index.value_or(origin != ArchiveOrigin::noted || settings.index);
 }
 
 Result<void> combine_accounts(ArchiveOrigin origin, const AskedSettings& asked,

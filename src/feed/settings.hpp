@@ -65,8 +65,8 @@ struct CombinedSettings {
   std::vector<std::string> messages = {};  // for the user, at each start
 };
 
-// `found` is the note's. Without a note, it has only what the archive's files show: `index`,
-// `collections`, `lists_accounts` and `has_history`.
+// `found` is the note's. Without a note, it has only what the archive's files show: `collections`,
+// `lists_accounts` and `has_history`.
 //
 // Errors: ErrorCode::invalid_argument if the user must choose.
 Result<CombinedSettings> combine_settings(ArchiveOrigin origin, const Settings& found,

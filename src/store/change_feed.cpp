@@ -8,6 +8,7 @@
 #include "base/format.hpp"
 #include "engine/function_sink.hpp"
 #include "model/table_names.hpp"
+#include "model/table_options.hpp"
 #include "model/typed_tables.hpp"
 #include "store/backup/backup_directory.hpp"
 
@@ -226,6 +227,7 @@ Result<void> ChangeFeed::scan_live(model::Snapshot& snapshot, const FeedTable& t
   ScanRequest request = request_for(std::move(rows));
   request.face = Face::state;
   request.columns = table.columns;
+  request.options[model::k_include_hidden_option] = "1";  // an account may return
   request.partial = true;  // the caller decides what a finding of damage means
   VARVE_TRY(live->scan(request, sink, findings));
   return {};

@@ -70,7 +70,7 @@ class ChangeFeed {
   // Decodes the rows of the log that match.
   Result<void> replay(model::Snapshot& snapshot, Predicate rows, const Visit& visit,
                       FindingSink& findings);
-  // Reads the live rows of a table that match.
+  // Reads the live rows of a table that match, including those of hidden accounts.
   Result<void> scan_live(model::Snapshot& snapshot, const FeedTable& table, Predicate rows,
                          BatchSink& sink, FindingSink& findings) const;
 

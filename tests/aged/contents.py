@@ -61,7 +61,7 @@ def expected_lines(model, face):
             return [job | {"job_id": id_, "worker_key": job["task"], "queue_key": job["queue"]}
                     for id_, job in sorted(model.jobs.items())]
         case "recording", "state":
-            return sorted(model.live().values(),
+            return sorted(model.shown(),
                           key=lambda event: (event["did"], event["collection"], event["rkey"]))
         case "document", _:
             return model.journal if face == "log" else model.allocations

@@ -193,6 +193,13 @@ class Recording:
                     records[uri_of(event)] = event
         return records
 
+    def shown(self):
+        """The events of the live records whose accounts are not taken down."""
+        statuses = {event["did"]: event["record"]["status"] for event in self.events
+                    if event["kind"] == "account"}
+        return [event for event in self.live().values()
+                if statuses.get(event["did"]) != "takendown"]
+
     def invent(self, seq, time_us, older):
         """An event that may edit, delete or answer one of the `older` records."""
         chance = random.Random(seq)

@@ -89,7 +89,7 @@ def a_number(model):
 
 def posts(model):
     """(uri, text) of the live posts, by seq. Other stores must refuse the table."""
-    events = sorted(model.live().values(), key=lambda event: event["seq"])
+    events = sorted(model.shown(), key=lambda event: event["seq"])
     return [(uri_of(event), event["record"]["text"]) for event in events
             if event["collection"] == "app.bsky.feed.post"]
 

@@ -114,7 +114,7 @@ TEST(FeedSettings, ShrinkOnlyByAnOption) {
   const Settings two = with([&](Settings& s) { s.collections = ab; });
   const Settings indexed = with([](Settings& s) { s.index = true; });
   const Settings listed = with([](Settings& s) { s.lists_accounts = true; });
-  const Settings whole{.index = true, .collections = {true}};
+  const Settings whole{.collections = {true}};
   const AskedSettings plain{.collections = a};
   const struct {
     ArchiveOrigin origin;
@@ -122,9 +122,10 @@ TEST(FeedSettings, ShrinkOnlyByAnOption) {
     AskedSettings asked;
     const char* expected;
   } cases[] = {
-      {created, {}, plain, "168h 6h a"},
-      {created, {.has_history = true}, plain, "all 6h a"},
+      {created, {}, plain, "168h 6h index a"},
+      {created, {.has_history = true}, plain, "all 6h index a"},
       {created, {}, {day, hours(0), true, ab, true}, "24h 0h index a,b listed"},
+      {created, {}, {.index = false, .collections = a}, "168h 6h a"},
       {noted, usual, plain, "168h 6h a"},
       {noted, historic, plain, "all 6h a"},
       {noted, historic, {.keep = day, .collections = a}, "24h 6h a"},
@@ -143,9 +144,9 @@ TEST(FeedSettings, ShrinkOnlyByAnOption) {
       {noted, listed, {.collections = a, .all_accounts = true}, "168h 6h a"},
       {noted, usual, {{}, {}, {}, a, true, false, false, true}, "168h 6h a"},
       {noted, usual, {.collections = ab, .fetches_history = true}, "all 6h a,b"},
-      {note_lost, {}, {.collections = a, .lists_accounts = true}, "all 0h a listed warning"},
-      {note_lost, {.collections = ab}, plain, "all 0h a,b warning"},
-      {note_lost, {.collections = a}, {.keep = day, .collections = a}, "24h 0h a"},
+      {note_lost, {}, {.collections = a, .lists_accounts = true}, "all 0h index a listed warning"},
+      {note_lost, {.collections = ab}, plain, "all 0h index a,b warning"},
+      {note_lost, {.collections = a}, {.keep = day, .collections = a}, "24h 0h index a"},
       {noted, unknown, plain, "all 6h a warning"},
       {noted, unknown, {.keep = all, .collections = a}, "all 6h a"},
       {taken_over, whole, plain, "refused keep"},

@@ -38,10 +38,12 @@ NEVER_PRINTED = {
         ("history_keeper.cpp", "--until limits"), ("history_keeper.cpp", "--until must"),
         ("account_table.cpp", "--reverse"), ("scan_state.cpp", "omit --unordered"),
         ("accept_gaps.cpp", "--accept"), ("remote_store.cpp", "--format {}"),
+        ("scan_state.cpp", "either --active-only"),
     ],
     "it is advice for a query": [
         ("round.cpp", "`varve sql` may need"), ("catalog.cpp", "tables are missing"),
         ("typed_tables.cpp", "or to a feed with --app"),
+        ("active_accounts.cpp", "with --include-hidden"),
     ],
     "a feed records what its tables need": [
         ("change_feed.cpp", "the recorder's filter"), ("table_view.cpp", "--kind commit"),

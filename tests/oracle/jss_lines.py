@@ -71,16 +71,22 @@ def log_line(row, segment, block, index):
 
 # ---------------------------------------------------------------- state
 
+SHOWN_STATUSES = ("deleted", "desynchronized", "throttled")
+
+
+def account_body(row):
+    """Empty unless the row is an account row with a map."""
+    try:
+        value = dagcbor.decode(row.payload) if row.kind == 5 else None
+    except dagcbor.CborError:
+        return {}
+    return value if isinstance(value, dict) else {}
+
+
 def is_deletion(row):
     """An account row that removes the account for good."""
-    if row.kind != 5:
-        return False
-    try:
-        value = dagcbor.decode(row.payload)
-    except dagcbor.CborError:
-        return False
-    return isinstance(value, dict) and value.get("active") is False \
-        and value.get("status") == "deleted"
+    value = account_body(row)
+    return value.get("active") is False and value.get("status") == "deleted"
 
 
 class Fold:
@@ -88,8 +94,13 @@ class Fold:
 
     def __init__(self):
         self.accounts = {}
+        self.hidden = set()
 
     def add(self, row):
+        value = account_body(row)
+        if isinstance(value.get("active"), bool):
+            shown = value["active"] or value.get("status") in SHOWN_STATUSES
+            (self.hidden.discard if shown else self.hidden.add)(row.did)
         if row.kind in MATERIAL:
             self.accounts.setdefault(row.did, {})[row.collection, row.rkey] = row
         elif row.kind == 3:
@@ -98,7 +109,7 @@ class Fold:
             self.accounts.pop(row.did, None)
 
     def lines(self):
-        for did in sorted(self.accounts):
+        for did in sorted(self.accounts.keys() - self.hidden):
             for collection, rkey in sorted(self.accounts[did]):
                 row = self.accounts[did][collection, rkey]
                 out = {"did": text(did), "collection": text(collection), "rkey": text(rkey),

@@ -63,7 +63,18 @@ def own_fields(table, record):
     return {"subject_did": at(record, "subject")}
 
 
-def expected_rows(events, name):
+def hidden_accounts(events):
+    hides = {}
+    for event in events:
+        active = at(event.get("record"), "active", kind=bool)
+        if event["kind"] == "account" and active is not None:
+            status = at(event["record"], "status")
+            shown = active or status in ("deleted", "desynchronized", "throttled")
+            hides[event["did"]] = not shown
+    return {did for did, is_hidden in hides.items() if is_hidden}
+
+
+def expected_rows(events, name, include_hidden=False):
     table = name.removesuffix("_log")
     versions, live = [], {}
     for event in events:
@@ -84,4 +95,5 @@ def expected_rows(events, name):
                     **own_fields(table, record),
                 }
                 versions.append(live[uri] | {"kind": kind})
-    return list(live.values()) if name == table else versions
+    hidden = set() if include_hidden else hidden_accounts(events)
+    return [row for row in live.values() if row["did"] not in hidden] if name == table else versions

@@ -126,7 +126,7 @@ class Cost(unittest.TestCase):
             if n % 20 == 1:
                 events.append(commit(0, 0, LIKE) | {"rkey": tid(n)})
             elif n % 20 == 2:
-                events.append(marker(0 if n == 2 else count + n, "account", active=n != 2))
+                events.append(marker({2: 0, 22: 1}.get(n, count + n), "account", active=n != 22))
             elif n % 100 == 0 and 100 <= n <= 1000:
                 events.append(post(0, n))
             elif n % 40 == 3 and (120 < n < 520 or n > count - 400):
@@ -149,7 +149,7 @@ class Cost(unittest.TestCase):
             late = [n + 1 for n in range(count - 397, count, 40)]
             thread = [101, *range(124, 520, 40), *late]
             questions = [
-                (f"select seq from posts where uri = '{self.ROOT}'", [101], 4, 2),
+                (f"select seq from posts where uri = '{self.ROOT}'", [101], 5, 3),
                 (f"select seq from posts_log where uri = '{self.ROOT}'", [101], 4, 2),
                 (f"select seq from posts where uri in ({three})", [101, 501, 901], 10, 4),
                 (NEWEST.format(f"did = '{did(0)}'", 2), [1001, 901], 14, 3),
@@ -182,7 +182,7 @@ class Cost(unittest.TestCase):
             self.assertEqual(store.get(self.ROOT)["current"]["seq"], 101)
             self.check(path, bytes_read() - before, 4, 2)
             before = bytes_read()
-            self.assertEqual(list(store.table("posts", did=did(0), active_only=True)), [])
+            self.assertEqual(len(list(store.table("posts", did=did(0)))), 10)
             self.check(path, bytes_read() - before, 16, 3)
 
     def test_the_active_segment_is_decoded_once_for_a_thread(self) -> None:
@@ -312,7 +312,8 @@ class Answers(unittest.TestCase):
             plain.executemany(f"insert into {name} values(:seq, :uri, :did, :reply_root_uri)", rows)
         uris = sorted({row["uri"] for row in tables["posts_log"]})
         roots = sorted({row["reply_root_uri"] for row in tables["posts_log"]} - {None})
-        store, live = varve.open(path), {row["uri"]: row["seq"] for row in tables["posts"]}
+        stored = expected_rows(events, "posts", include_hidden=True)  # as `get` and the explorer
+        store, live = varve.open(path), {row["uri"]: row["seq"] for row in stored}
 
         for uri in uris:
             record = store.get(uri)
@@ -336,10 +337,10 @@ class Answers(unittest.TestCase):
         for account, row in accounts.items():
             self.assertEqual(list(store.table("accounts", did=account)), [row])
 
-        selections = [({}, tables["posts"])]
-        selections.append(({"did": did(0)}, [r for r in tables["posts"] if r["did"] == did(0)]))
+        selections = [({}, stored)]
+        selections.append(({"did": did(0)}, [r for r in stored if r["did"] == did(0)]))
         for root in roots:
-            thread = [r for r in tables["posts"] if root in (r["uri"], r["reply_root_uri"])]
+            thread = [r for r in stored if root in (r["uri"], r["reply_root_uri"])]
             selections.append(({"thread": root}, thread))
         with explore(path) as explorer:
             for query, rows in selections:

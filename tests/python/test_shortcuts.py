@@ -94,8 +94,6 @@ class Answers(unittest.TestCase):
     def test_no_memory_limit_changes_a_table(self):
         for chance, path, events in self.archives():
             live = expected_rows(events, "posts")
-            statuses = {e["did"]: e["record"]["status"] for e in events if e["kind"] == "account"}
-            hidden = {account for account, status in statuses.items() if status == "takendown"}
             for bits in (15, 16, 18, 30):
                 store = varve.open(path, max_memory_bytes=1 << bits)
                 first, last = sorted(chance.sample(range(self.COUNT), 2))
@@ -110,7 +108,7 @@ class Answers(unittest.TestCase):
                         {"since": START + first * 10**6},
                         [r for r in live if r["witnessed_at"] >= START + first * 10**6],
                     ),
-                    ({"active_only": True}, [r for r in live if r["did"] not in hidden]),
+                    ({"include_hidden": True}, expected_rows(events, "posts", include_hidden=True)),
                 ]:
                     with self.subTest(bits=bits, **options):
                         rows = store.table("posts", columns=["seq", "text"], **options)

@@ -4,7 +4,7 @@ if(TARGET varve_tool)
   set_tests_properties(python.prompt PROPERTIES TIMEOUT 600
     ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
   if(VARVE_BUILD_PYTHON)
-    foreach(name earlier_logs engines identifiers interpreter meaning lookups numbers open_log pages
+    foreach(name earlier_logs engines hidden identifiers interpreter meaning lookups numbers open_log pages
                  scratch shortcuts)
       add_test(NAME python.${name}
                COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/test_${name}.py")

@@ -114,15 +114,33 @@ def annex_of(data: bytes, rows: list[dict]) -> bytes:
     return annex
 
 
+def statuses_of(rows: list[dict]) -> bytes:
+    hides = {}
+    for row in sorted(rows, key=lambda row: row["seq"]):
+        body = row.get("record") or {}
+        if row["kind"] == "account" and isinstance(body.get("active"), bool):
+            harmless = body.get("status") in ("deleted", "desynchronized", "throttled")
+            hides[row["did"].encode()] = not body["active"] and not harmless
+    entries, previous = b"", b""
+    for did in sorted(hides):
+        shared = max(n for n in range(min(len(did), 127) + 1) if previous.startswith(did[:n]))
+        entries += bytes([shared]) + leb128(2 * len(did[shared:]) + hides[did]) + did[shared:]
+        previous = did
+    return struct.pack("<BI", 1, len(entries)) + entries
+
+
 def index_of(segment: pathlib.Path, rows: list[dict], with_profiles: bool = True,
-             with_annex: bool = True) -> bytes:
-    """Without the annex it is the index of release 0.7, and without profiles that of 0.5."""
+             with_annex: bool = True, with_statuses: bool = True) -> bytes:
+    """Without the statuses it is the index of release 0.9, without the annex that of 0.7, and
+    without profiles that of 0.5."""
     data = segment.read_bytes()
     blocks, events, _, min_seq = struct.unpack_from("<IIIQ", data, 14)
     hash_bits, block_bits = events.bit_length() + 10, (max(blocks, 1) - 1).bit_length()
     values = {1 << hash_bits + block_bits} if with_profiles and blocks else set()
     last_key = 4 if not with_profiles else 11 if with_annex else 5
     annex = annex_of(data, rows) if last_key > 5 and blocks else b""
+    if annex and with_statuses:
+        annex = annex.ljust(9 + 29 * blocks, b"\0") + statuses_of(rows)
     parts = [b"\0" + annex[at:at + 1023].ljust(1023, b"\0") for at in range(0, len(annex), 1023)]
     values |= {page << block_bits for page in range(len(parts))}
     for row in rows:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""`varve index`, `record --index`, and what the other commands do with an index."""
+"""`varve index`, the recorder's indexing, and what the other commands do with an index."""
 
 import json
 import os
@@ -87,7 +87,7 @@ class Index(RecordTest):
     def test_a_recorder_keeps_it_current_through_retention_and_compaction(self) -> None:
         url = self.serve(self.source).url
         options = ("--seal-size", "2K", "--keep", "12K", "--compact-every", "1s")
-        report = self.record(url, "--from", 1, "--limit", 1000, "--index", *options)
+        report = self.record(url, "--from", 1, "--limit", 1000, *options)
         self.assertNotIn("warning", report["log"])
         self.assert_current(self.copy)
         recorder = self.start("record", url, self.copy, "--index", "--seal-age", "1s")
@@ -96,10 +96,15 @@ class Index(RecordTest):
         wait_until(lambda: len(index_files(self.copy)) > before or recorder.check_running())
         index(self.copy)
         self.assertEqual(recorder.stop(), 0)
-        # Without --index, retention still takes each index with its segment.
+        # With --no-index, retention still takes each index with its segment.
         append(self.source, 1201, 1300)
-        self.assertGreater(self.record(url, "--limit", 100, "--keep", "6K")["segments_removed"], 0)
+        report = self.record(url, "--limit", 100, "--keep", "6K", "--no-index")
+        self.assertGreater(report["segments_removed"], 0)
         self.assertEqual(index(self.copy, "--dry-run")["removed"], 0)
+        index(self.copy, "--remove")
+        append(self.source, 1301, 1310)
+        self.record(url, "--limit", 10, "--no-index")
+        self.assertEqual(index_files(self.copy), [])
 
     def test_backups_and_salvages_leave_it_out(self) -> None:
         index(self.source)

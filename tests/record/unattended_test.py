@@ -323,14 +323,14 @@ class OneHost(Unattended):
             log = self.record(url, "--limit", 0, *(f"--kind={kind}" for kind in kinds))["log"]
             self.assertEqual("account deletions" in log, warns)
 
-    def test_state_hides_inactive_accounts_on_request(self):
+    def test_state_hides_inactive_accounts(self):
         statuses = {"a": ["deactivated"], "b": ["suspended"], "c": ["takendown"],
                     "d": ["deactivated", None], "e": ["throttled"], "f": []}
         events = [commit(1, f"did:plc:{name}") for name in statuses] + [
             account(f"did:plc:{name}", status) for name in statuses for status in statuses[name]]
         self.record(self.host(events).url, "--from", 1, "--limit", len(events))
-        for options, names in (([], "abcdef"), (["--active-only"], "def"),
-                               (["--active-only", "--unordered", "--collection", POST], "def")):
+        for options, names in ((["--include-hidden"], "abcdef"), ([], "def"),
+                               (["--unordered", "--collection", POST], "def")):
             lines = varve("state", self.copy, *options).stdout.splitlines()
             self.assertEqual(sorted(json.loads(line)["did"][-1] for line in lines), list(names))
 

@@ -212,7 +212,9 @@ class TablePage {
     if (schema.find("uri") < 0) {
       return bad_parameter("name", "not a table of records");
     }
-    if (!thread_.empty() && schema.find("reply_root_uri") < 0) {
+    const int root = schema.find("reply_root_uri");
+    if (!thread_.empty() &&
+        (root < 0 || schema.fields[static_cast<std::size_t>(root)].on_request)) {
       return bad_parameter("thread", "only posts have threads");
     }
     // Only the table of a lexicon has the column `invalid`.

@@ -63,7 +63,7 @@ Result<void> HiddenRows::check_place(const ExportJob& job, bool active_only) {
     return {};
   }
   if (!active_only) {
-    return usage_error("--hidden-dir applies only with --active-only");
+    return usage_error("--hidden-dir applies only to a dataset that omits hidden accounts");
   }
   const auto resolved = [](const std::string& path) {
     std::error_code ignored;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// `--active-only` in a dataset that is kept current. The store may no longer have an account's rows
-// when it returns, so they wait next to the dataset, where its readers do not look:
+// The hidden accounts of a dataset that is kept current. The store may no longer have an account's
+// rows when it returns, so they wait next to the dataset, where its readers do not look:
 //
 //   lake/_varve.hidden.ID                     a rebuild takes a new ID, so one swap changes both
 //   lake.hidden/ID/day=.../part-N.parquet     the hidden rows of the dataset's file of that name

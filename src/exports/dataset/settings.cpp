@@ -69,13 +69,13 @@ DatasetSettings existing_settings(const ExportJob& job, const ScanRequest& reque
                                   const DatasetSettings& wanted, bool can_change) {
   auto untils = possible_untils(dataset);
   untils.insert(untils.begin(), wanted.until_us);
-  const bool may_start_hiding = can_change && job.options.apply_deletes;
+  const bool may_show_hidden = wanted.hides_by_default || (can_change && job.options.apply_deletes);
   DatasetSettings tried = wanted;
   const auto matches = [&] {
     for (const auto& until : untils) {
       for (const bool null_partitions : {false, true}) {
         for (const bool active_only :
-             {wanted.active_only, wanted.active_only && !may_start_hiding}) {
+             {wanted.active_only, wanted.active_only && !may_show_hidden}) {
           tried.until_us = until;
           tried.null_partitions = null_partitions;
           tried.active_only = active_only;

@@ -12,6 +12,7 @@ struct DatasetSettings {
   bool null_partitions = false;  // only in a dataset that an earlier release began
   std::optional<std::int64_t> until_us;
   bool active_only = false;
+  bool hides_by_default = false;  // no option has chosen `active_only`
   std::vector<std::string> columns;
   bool older_lexicon = false;  // it lacked the request's other columns
   std::string table = {};      // its name when the dataset began, if that is known

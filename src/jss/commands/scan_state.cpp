@@ -78,12 +78,13 @@ struct FoldedValue {
   LiveMarks* marks = nullptr;  // if set, only the row's number
 };
 
-// Passes the log on. Blocks that do not ascend are an error, or a finding if the request is
-// partial.
+// Passes the log on, and collects its statuses in `hidden` unless that is null. Blocks that do not
+// ascend are an error, or a finding if the request is partial.
 class OrderedFold final : public Fold {
  public:
-  OrderedFold(const Archive& archive, BatchSink& next, FindingSink* overlaps_to)
-      : Fold(archive), next_(next), overlaps_to_(overlaps_to) {}
+  OrderedFold(const Archive& archive, BatchSink& next, HiddenAccounts* hidden,
+              FindingSink* overlaps_to)
+      : Fold(archive), next_(next), hidden_(hidden), overlaps_to_(overlaps_to) {}
 
   Result<bool> consume(Batch batch) override {
     if (auto follows = follow(batch); !follows) {
@@ -94,6 +95,9 @@ class OrderedFold final : public Fold {
         overlaps_to_->add(to_finding(follows.error()));
       }
     }
+    if (hidden_ != nullptr) {
+      hidden_->collect(batch);
+    }
     return next_.consume(std::move(batch));
   }
 
@@ -101,6 +105,7 @@ class OrderedFold final : public Fold {
 
  private:
   BatchSink& next_;
+  HiddenAccounts* hidden_;
   FindingSink* overlaps_to_;
   bool overlaps_ = false;
 };
@@ -108,9 +113,8 @@ class OrderedFold final : public Fold {
 // Adds the rows of the log to the live records.
 class Folder final : public BatchSink {
  public:
-  Folder(const RowQuery& query, const HiddenAccounts& hidden, FoldedValue value,
-         LiveRecords& records)
-      : query_(query), hidden_(hidden), value_(value), records_(records) {}
+  Folder(const RowQuery& query, FoldedValue value, LiveRecords& records)
+      : query_(query), value_(value), records_(records) {}
 
   Result<bool> consume(Batch batch) override {
     if (value_.payload == KeptPayload::digest && batch.mapped.empty()) {
@@ -131,7 +135,7 @@ class Folder final : public BatchSink {
  private:
   void add_value(const Batch& log, std::size_t row, std::uint64_t number, FoldFields& fields) {
     // A record that the filters reject still replaces the older ones of its path.
-    if (hidden_.contains(fields.did) || !wants_row(query_, log, row)) {
+    if (!wants_row(query_, log, row)) {
       fields.role = FoldRole::tombstone;
     } else if (value_.marks != nullptr) {
       base::store_le(number_.data(), number);
@@ -147,7 +151,6 @@ class Folder final : public BatchSink {
   }
 
   const RowQuery& query_;
-  const HiddenAccounts& hidden_;
   FoldedValue value_;
   LiveRecords& records_;
   std::array<char, sizeof(std::uint64_t)> number_{};
@@ -171,6 +174,14 @@ std::unexpected<Error> changed_between_scans(const Archive& archive) {
   return fail(ErrorCode::locked, reasons::k_changed_while_reading,
               "segments changed while the unordered state was read; try again, or omit --unordered",
               archive.path());
+}
+
+Result<void> check_hiding_options(const ScanRequest& request) {
+  if (hides_accounts(request) && request.options.contains(model::k_include_hidden_option)) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "pass either --active-only or --include-hidden");
+  }
+  return {};
 }
 
 std::uint64_t last_sealed_seq(const Archive& archive) {
@@ -251,6 +262,7 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   VARVE_ASSIGN(const RowQuery query, RowQuery::compile(request.predicate));
   VARVE_TRY(model::refuse_reversed_state(request));
   VARVE_TRY(model::check_columns(state_schema(), request.columns, "state"));
+  VARVE_TRY(check_hiding_options(request));
   VARVE_ASSIGN(FoldSettings settings, fold_settings(request));
   if (auto overlap = archive_->overlap(); overlap && !request.partial) {
     return std::unexpected(*std::move(overlap));
@@ -273,13 +285,18 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   if (!archive_->overlap()) {
     VARVE_TRY(skip_to_time(*this, query.since_us, log));
   }
-  VARVE_ASSIGN(const HiddenAccounts hidden, HiddenAccounts::find(*this, request));
+  HiddenAccounts hidden;
+  const bool hides = hides_accounts(request);
+  if (hides && request.limit != 0 && log.predicate.seq_first > 1U) {
+    VARVE_TRY(hidden.read(*this, request, 0, *log.predicate.seq_first - 1));
+  }
   const auto fold = [&](BatchSink& rows, FindingSink& to) -> Result<void> {
-    OrderedFold folder(*archive_, rows, request.partial ? &to : nullptr);
+    OrderedFold folder(*archive_, rows, hides ? &hidden : nullptr, request.partial ? &to : nullptr);
     FoldWatch watch(to);
     VARVE_ASSIGN(ScanSummary folded, scan_log(log, folder, watch, false));
     VARVE_TRY(fold_what_came(log, folder, watch, folded));
-    hidden.report_damage(watch, folded);
+    VARVE_TRY(hidden.read_skipped(*this, request));
+    hidden.report(watch, folded);
     if (watch.refusal() && !request.partial) {
       return std::unexpected(*watch.refusal());
     }
@@ -287,8 +304,9 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
     return {};
   };
   if (const auto* const tap = dynamic_cast<const FoldTap*>(request.mapper)) {
-    tap->fold.begin(log, hidden, last_sealed_seq(*archive_));
+    tap->fold.begin(log, last_sealed_seq(*archive_));
     VARVE_TRY(fold(tap->fold, findings));
+    tap->fold.hide(std::move(hidden));
     return summary;
   }
   FindingList repeated(0);  // a second scan meets the findings of the first
@@ -300,13 +318,16 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
     LiveMarks marks(maker);
     {
       LiveRecords records(settings);
-      Folder folder(query, hidden, {KeptPayload::none, &marks}, records);
+      Folder folder(query, {KeptPayload::none, &marks}, records);
       VARVE_TRY(fold(folder, findings));
       if (archive_->replaced()) {
         return changed_between_scans(*archive_);
       }
-      VARVE_TRY(records.for_each(
-          [&](const FoldRow& row) { marks.mark(base::u64le(row.fields().payload.data())); }));
+      VARVE_TRY(records.for_each([&](const FoldRow& row) {
+        if (!hidden.contains(row.did())) {
+          marks.mark(base::u64le(row.fields().payload.data()));
+        }
+      }));
     }
     log.mapper = &marks;
     MarkedRowsSink marked(delivery);
@@ -330,14 +351,14 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   }
   do {
     LiveRecords records(settings);
-    Folder folder(query, hidden, {maker.kept_payload()}, records);
+    Folder folder(query, {maker.kept_payload()}, records);
     VARVE_TRY(fold(folder, delivered_up_to ? repeated : findings));
     if (request.limit == 0) {
       break;
     }
     VARVE_ASSIGN(RangeCutter ranges, records.finish());
-    VARVE_ASSIGN(const bool wants_more, deliver_sorted(std::move(ranges), delivered_up_to, maker,
-                                                       settings.threads, delivery));
+    VARVE_ASSIGN(const bool wants_more, deliver_sorted(std::move(ranges), delivered_up_to, hidden,
+                                                       maker, settings.threads, delivery));
     delivered_up_to = wants_more ? records.cutoff() : std::nullopt;
     settings.wanted_records.reset();
   } while (delivered_up_to);

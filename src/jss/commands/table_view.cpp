@@ -23,6 +23,7 @@
 #include "jss/read/lookup.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/state/account_table.hpp"
+#include "jss/state/active_accounts.hpp"
 #include "jss/state/batch_conversion.hpp"
 #include "jss/state/live_table.hpp"
 #include "jss/state/wanted_records.hpp"
@@ -172,6 +173,9 @@ class TableView final : public ColumnView,
     }
     const TableRowMaker maker(earlier ? *earlier : table_, columns, request.columns);
     if (request.face == Face::state) {
+      if (hides_accounts(request)) {
+        log.options[model::k_active_only_option] = "1";
+      }
       const bool is_local = local_view() != nullptr;
       if (is_local) {
         avoid_unindexed_rounds(log, findings);
@@ -180,11 +184,12 @@ class TableView final : public ColumnView,
     }
     model::ScanDelivery delivery(request, sink, findings, summary);
     const bool with_deletes = request.options.contains(k_with_deletes_option);
+    const bool with_statuses = request.options.contains(k_with_statuses_option);
     const WantedRecords wanted(log.options.contains(model::k_with_neighbours_option) ? ScanRequest()
                                                                                      : log);
     BatchConversion conversion(
         [&](const Batch& batch, std::size_t row) {
-          return with_deletes ? maker.changes_table(batch, row)
+          return with_deletes ? maker.changes_table(batch, row, with_statuses)
                               : maker.is_version(batch, row) && wanted.contains(batch, row);
         },
         std::bind_front(&TableRowMaker::make, &maker), request.mapper, delivery,

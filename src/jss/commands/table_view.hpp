@@ -8,6 +8,8 @@ namespace varve::jss {
 
 // An option of a scan of a table's log: it also has the deletes, syncs and account deletions.
 inline constexpr const char* k_with_deletes_option = "with-deletes";
+// With that one: it also has each other status, as a row of the kind `hidden` or `shown`.
+inline constexpr const char* k_with_statuses_option = "with-statuses";
 // Another one: it delivers the rows of the archive's log that it would have converted.
 inline constexpr const char* k_source_rows_option = "source-rows";
 

@@ -7,13 +7,14 @@
 
 #include "jss/format.hpp"
 #include "jss/read/archive.hpp"
+#include "jss/state/active_accounts.hpp"
 #include "varve/store.hpp"
 
 namespace varve::jss {
 
 class Fold;
 
-class View final : public StoreView, public model::SnapshotView {
+class View final : public StoreView, public model::SnapshotView, public IndexedView {
  public:
   View(std::unique_ptr<Archive> archive, OpenOptions options);
 
@@ -35,6 +36,7 @@ class View final : public StoreView, public model::SnapshotView {
   Result<void> share(model::Snapshot& snapshot) override;
 
   const Archive& archive() const { return *archive_; }
+  Archive& indexed_archive() override { return *archive_; }
 
  private:
   // Pins the files for one call. Unlike hold(), it keeps the segments that earlier calls saw, so

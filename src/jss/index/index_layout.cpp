@@ -83,6 +83,10 @@ std::size_t annex_bytes(const std::vector<IndexEntry>& entries) {
          (entries.size() - static_cast<std::size_t>(empty)) * k_annex_block_bytes;
 }
 
+std::size_t status_list_offset(std::uint32_t block_count) {
+  return k_annex_head_bytes + block_count * k_annex_block_bytes;
+}
+
 std::optional<std::vector<BlockChecksums>> decode_annex(const std::vector<IndexEntry>& entries,
                                                         base::ByteSpan annex) {
   VARVE_ASSERT(annex.size() >= annex_bytes(entries));

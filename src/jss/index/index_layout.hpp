@@ -6,7 +6,8 @@
 // A value is the top bits of a key's salted hash, followed by a block's number. The values ascend
 // through the file. A page's first value is in the directory, and the page holds the differences.
 // The first pages have only that one value each, and carry the annex: checksums of parts of the
-// segment, with which a reader can verify those parts without reading the rest.
+// segment, with which a reader can verify those parts without reading the rest, and then the
+// accounts' statuses (status_list.hpp).
 #pragma once
 
 #include <array>
@@ -88,6 +89,8 @@ struct BlockChecksums {
 base::Bytes encode_annex(const std::vector<IndexEntry>& entries,
                          const std::vector<BlockChecksums>& blocks);
 std::size_t annex_bytes(const std::vector<IndexEntry>& entries);
+// Where the list of statuses begins in the annex. It follows from the segment's header alone.
+std::size_t status_list_offset(std::uint32_t block_count);
 // `annex` has at least annex_bytes(). Nullopt if it was made for another block index, or is
 // invalid.
 std::optional<std::vector<BlockChecksums>> decode_annex(const std::vector<IndexEntry>& entries,

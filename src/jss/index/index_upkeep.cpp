@@ -25,7 +25,7 @@ class IndexUpkeep {
 
   Result<IndexReport> run(io::FileSystem& files, const std::string& path) {
     const bool builds = options_.build && !options_.remove;
-    VARVE_TRY(open_folder(builds && !options_.dry_run));
+    VARVE_TRY(open_folder(false));
     if (!folder_ && !builds) {
       return IndexReport();
     }
@@ -90,7 +90,8 @@ class IndexUpkeep {
     if (index->header().segment_modified_ns != archive_->members()[member].identity.modified_ns) {
       return false;
     }
-    if (!index->lists_profiles() || !index->has_annex()) {
+    if (!index->lists_profiles() || !index->has_annex() ||
+        index->status_list_form() == StatusListForm::absent) {
       return false;
     }
     if (!options_.verify) {
@@ -132,6 +133,9 @@ class IndexUpkeep {
     VARVE_ASSIGN(const HeldSegment held, hold_segment(*archive_, member, home_, false));
     if (options_.dry_run) {
       return 0;
+    }
+    if (!folder_) {
+      VARVE_TRY(open_folder(true));
     }
     return IndexWriter(held.header())
         .publish(*held.segment, home_, archive_->members()[member].label, *folder_,

@@ -12,6 +12,7 @@
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/index/references.hpp"
+#include "jss/payload/marker_body.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/state/tombstones.hpp"
 #include "jss/write/rewrite.hpp"
@@ -132,9 +133,12 @@ void IndexWriter::add(const BlockColumns& block, const IndexEntry& entry,
     if (!dropped.empty() && dropped[row]) {
       continue;
     }
-    if (block.kind[row] == static_cast<std::uint8_t>(Kind::account) &&
-        ends_account(block.kind[row], base::as_bytes(block.payload.at(row)))) {
-      checksums.deletes_account = true;
+    if (block.kind[row] == static_cast<std::uint8_t>(Kind::account)) {
+      const base::ByteSpan payload = base::as_bytes(block.payload.at(row));
+      checksums.deletes_account |= ends_account(block.kind[row], payload);
+      if (const auto body = MarkerBody::read(payload); body.active && !statuses_.is_too_long()) {
+        statuses_.add(block.did.at(row), block.seq[row], body.is_hidden());
+      }
     }
     keys.clear();
     append_index_keys(block, row, findable, keys);
@@ -162,6 +166,7 @@ void IndexWriter::sort_values() {
 Result<void> IndexWriter::collect(const OpenSegment& segment, unsigned threads) {
   values_.clear();
   blocks_.clear();
+  statuses_ = LastStatuses();
   end_ = UINT64_MAX;
   return each_block(
       segment, all_blocks(segment), threads, [](BlockWork&, base::ZstdEncoder&) {},
@@ -181,7 +186,10 @@ Result<base::Bytes> IndexWriter::make_annex(const OpenSegment& segment) {
         segment.file->read(bloom, block_bloom_offset(segment.head.header, *segment.footer, block)));
     blocks_[block].bloom_crc = base::crc32c(bloom);
   }
-  return encode_annex(*segment.footer->index, blocks_);
+  base::Bytes annex = encode_annex(*segment.footer->index, blocks_);
+  annex.resize(status_list_offset(segment.head.header.block_count));
+  base::ByteWriter(annex).bytes(statuses_.encode());
+  return annex;
 }
 
 Result<std::uint64_t> IndexWriter::publish(const OpenSegment& segment, const io::Directory& home,

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "jss/index/index_layout.hpp"
+#include "jss/index/status_list.hpp"
 
 namespace varve::jss {
 
@@ -49,6 +50,7 @@ class IndexWriter {
   WitnessedRange times_;
   std::size_t max_values_;
   std::vector<BlockChecksums> blocks_;  // those that were added
+  LastStatuses statuses_;               // in those blocks
   std::uint64_t begin_ = 0;             // values_ holds the values in [begin_, end_)
   std::uint64_t end_ = UINT64_MAX;
   std::vector<std::uint64_t> values_;

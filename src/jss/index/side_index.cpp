@@ -18,20 +18,6 @@ bool begins_annex(base::ByteSpan page) {
   return page.size() >= 2 && page[0] == std::byte{0} && page[1] == k_annex_version;
 }
 
-// Whether is_usable(folder, member) holds for nearly all sealed bytes.
-bool holds_for_most_bytes(const Archive& archive, const auto& is_usable) {
-  constexpr std::uint64_t k_min_indexed_per_unindexed_byte = 4;
-  const auto folder = open_index_folder(archive);
-  std::uint64_t indexed_bytes = 0;
-  std::uint64_t other_bytes = 0;
-  for (std::size_t member = 0; folder && member < archive.members().size(); ++member) {
-    if (const Member& known = archive.members()[member]; known.head.state != SegmentState::active) {
-      (is_usable(*folder, member) ? indexed_bytes : other_bytes) += known.identity.size_bytes;
-    }
-  }
-  return indexed_bytes > k_min_indexed_per_unindexed_byte * other_bytes;
-}
-
 }  // namespace
 
 std::unique_ptr<io::Directory> open_index_folder(const Archive& archive) {
@@ -197,21 +183,56 @@ bool SideIndex::has_annex() const {
   return first && begins_annex(*first);
 }
 
+Result<base::Bytes> SideIndex::read_annex(std::size_t offset, std::size_t bytes) const {
+  base::Bytes annex;
+  PageBuffer buffer{};
+  std::size_t skipped = offset % k_annex_bytes_per_page;
+  for (std::size_t page = offset / k_annex_bytes_per_page;
+       page < pages_.size() && annex.size() < bytes; ++page) {
+    VARVE_ASSIGN(const base::ByteSpan read, read_checked(page, buffer));
+    if (read.size() != k_index_page_bytes || read.front() != std::byte{0}) {
+      break;
+    }
+    base::ByteWriter(annex).bytes(read.subspan(1 + std::exchange(skipped, 0)));
+  }
+  annex.resize(std::min(annex.size(), bytes));
+  return annex;
+}
+
+StatusListForm SideIndex::status_list_form() const {
+  if (block_count_ == 0) {
+    return StatusListForm::listed;
+  }
+  const auto form = read_annex(status_list_offset(block_count_), 1);
+  return form && !form->empty() ? static_cast<StatusListForm>(form->front())
+                                : StatusListForm::absent;
+}
+
+Result<void> SideIndex::read_statuses(const StatusVisitor& visit) const {
+  if (block_count_ == 0) {
+    return {};
+  }
+  const std::size_t offset = status_list_offset(block_count_);
+  VARVE_ASSIGN(const base::Bytes head, read_annex(offset, k_status_list_head_bytes));
+  if (head.size() == k_status_list_head_bytes &&
+      static_cast<StatusListForm>(head[0]) == StatusListForm::listed) {
+    const std::size_t size = base::u32le(&head[1]);
+    VARVE_ASSIGN(const base::Bytes entries,
+                 read_annex(offset + head.size(), std::min(size, k_max_status_list_bytes)));
+    if (entries.size() == size && decode_statuses(entries, visit)) {
+      return {};
+    }
+  }
+  return damaged(k_index_header_bytes, "the index's list of statuses is invalid");
+}
+
 Result<std::vector<BlockChecksums>> SideIndex::block_checksums(const OpenSegment& segment) const {
   if (!describes(segment.head)) {
     return stale();
   }
   const std::vector<IndexEntry>& entries = *segment.footer->index;
   const std::size_t wanted_bytes = annex_bytes(entries);
-  base::Bytes annex;
-  PageBuffer buffer{};
-  for (std::size_t page = 0; page < pages_.size() && annex.size() < wanted_bytes; ++page) {
-    VARVE_ASSIGN(const base::ByteSpan bytes, read_checked(page, buffer));
-    if (bytes.size() != k_index_page_bytes || bytes.front() != std::byte{0}) {
-      break;
-    }
-    annex.insert(annex.end(), bytes.begin() + 1, bytes.end());
-  }
+  VARVE_ASSIGN(const base::Bytes annex, read_annex(0, wanted_bytes));
   auto blocks = annex.size() >= wanted_bytes ? decode_annex(entries, annex) : std::nullopt;
   if (!blocks) {
     return damaged(k_index_header_bytes, "the index's checksums of blocks do not fit the segment");
@@ -227,6 +248,9 @@ Result<void> SideIndex::verify(const OpenSegment& segment) const {
   }
   if (block_count_ != 0 && has_annex()) {
     VARVE_TRY(block_checksums(segment));
+  }
+  if (status_list_form() == StatusListForm::listed) {
+    VARVE_TRY(read_statuses([](std::string_view, bool) {}));
   }
   return {};
 }
@@ -258,16 +282,18 @@ std::unexpected<Error> SideIndex::stale() const {
               "the index was built for another version of its segment", file_->path());
 }
 
-bool is_mostly_indexed(Archive& archive) {
-  return holds_for_most_bytes(archive, [&](const io::Directory& folder, std::size_t member) {
-    return SideIndex::open(folder, archive, member).has_value();
-  });
-}
-
 bool mostly_lists_references(const Archive& archive) {
-  return holds_for_most_bytes(archive, [&](const io::Directory& folder, std::size_t member) {
-    return SideIndex::probably_has_annex(folder, archive.members()[member]);
-  });
+  constexpr std::uint64_t k_min_indexed_per_unindexed_byte = 4;
+  const auto folder = open_index_folder(archive);
+  std::uint64_t indexed_bytes = 0;
+  std::uint64_t other_bytes = 0;
+  for (const Member& member : archive.members()) {
+    if (folder && member.head.state != SegmentState::active) {
+      (SideIndex::probably_has_annex(*folder, member) ? indexed_bytes : other_bytes) +=
+          member.identity.size_bytes;
+    }
+  }
+  return indexed_bytes > k_min_indexed_per_unindexed_byte * other_bytes;
 }
 
 std::optional<Finding> check_index(Archive& archive, std::size_t member, const OpenSegment& segment,

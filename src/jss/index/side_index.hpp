@@ -15,6 +15,7 @@
 
 #include "jss/index/index_keys.hpp"
 #include "jss/index/index_layout.hpp"
+#include "jss/index/status_list.hpp"
 #include "jss/read/archive.hpp"
 
 namespace varve::jss {
@@ -54,6 +55,12 @@ class SideIndex {
   // the footer's own checksum need not have been compared.
   Result<std::vector<BlockChecksums>> block_checksums(const OpenSegment& segment) const;
 
+  // Reads a page or two, and is `absent` if those are damaged.
+  StatusListForm status_list_form() const;
+  // Visits the last status of each account in the segment. It fails unless the form is `listed`,
+  // and may have visited some of them by then.
+  Result<void> read_statuses(const StatusVisitor& visit) const;
+
   // Checks every byte of the index, and that it was built from these very frames.
   Result<void> verify(const OpenSegment& segment) const;
 
@@ -72,6 +79,8 @@ class SideIndex {
   bool is_for(const Member& member) const;
   // The page's bytes, in `buffer`, once they match their checksum.
   Result<base::ByteSpan> read_checked(std::size_t page, PageBuffer& buffer) const;
+  // Fewer bytes if the annex ends before them.
+  Result<base::Bytes> read_annex(std::size_t offset, std::size_t bytes) const;
   // Replaces `values` by those of a page.
   Result<void> read_page(std::size_t page, std::vector<std::uint64_t>& values) const;
   Result<void> compare_frames(const OpenSegment& segment) const;
@@ -88,11 +97,8 @@ class SideIndex {
   std::vector<IndexPage> pages_;
 };
 
-// Whether nearly all sealed bytes have a usable index, so that several lookups cost less than a
-// scan. Reads the directory of each index.
-bool is_mostly_indexed(Archive& archive);
-
-// Likewise for indexes that list references. It is an estimate from the first bytes of each.
+// Whether nearly all sealed bytes have an index that lists references, so that several lookups cost
+// less than a scan. It is an estimate from the first bytes of each index.
 bool mostly_lists_references(const Archive& archive);
 
 // What `verify` reports about the index of an intact member: a warning if it is damaged, a note if

@@ -1,41 +1,74 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The option `active-only`: which accounts it hides, and a log without their records.
+// The accounts whose last status hides their records, and a log without those records.
+//
+// A status counts wherever it is in the log, because a resync or a refetch can append records after
+// a takedown. Statuses have three sources, of which the cheapest is used:
+//
+// 1. A fold collects those that its own pass meets.
+// 2. A segment's side index lists the last one of each account (index/status_list.hpp).
+// 3. Otherwise the blocks with account rows are read: those of a few accounts, or nearly all.
 #pragma once
 
-#include <functional>
+#include <cstdint>
 #include <optional>
 
-#include "model/hidden_accounts.hpp"
+#include "jss/index/status_list.hpp"
 #include "model/table_options.hpp"
 #include "varve/store.hpp"
 
 namespace varve::jss {
 
-// The accounts whose last account row says that they are inactive.
+class Archive;
+
+// A second base of the view whose archive may have side indexes.
+class IndexedView {
+ public:
+  virtual ~IndexedView() = default;
+  virtual Archive& indexed_archive() = 0;
+};
+
+// Whether a scan omits the records of hidden accounts. A state does by default, and a log does not.
+bool hides_accounts(const ScanRequest& request);
+
+// Statuses must be added in the order of the log. contains() may be called from several threads.
 class HiddenAccounts {
  public:
-  // Reads the account rows of the whole log, whatever the request's ranges. Reads nothing and
-  // hides nobody unless the request has the option.
-  static Result<HiddenAccounts> find(StoreView& view, const ScanRequest& request);
+  // Adds the statuses in a range of seqs, and perhaps later ones. Of the request, only the filters
+  // for accounts and the limits on resources apply.
+  Result<void> read(StoreView& view, const ScanRequest& request, std::uint64_t first_seq = 0,
+                    std::uint64_t last_seq = UINT64_MAX);
+  // Adds those in a batch of a fold's pass. Call read_skipped() after the last one.
+  void collect(const Batch& log);
+  // Adds those whose payloads the pass has not read (read/early_stop.hpp).
+  Result<void> read_skipped(StoreView& view, const ScanRequest& request);
 
-  bool contains(std::string_view did) const { return accounts_.contains(did); }
-  // Adds what find() has returned for other accounts.
-  void add(const HiddenAccounts& others);
-  // Reports damage that may have held an account row, unless the caller's scan met damage itself.
-  void report_damage(FindingSink& findings, ScanSummary& summary) const;
+  bool contains(std::string_view did) const { return statuses_.hides(did); }
+  // Reports damage that may have held a status, unless the caller's scan met damage itself. Also
+  // warns if reading the statuses was slow.
+  void report(FindingSink& findings, ScanSummary& summary) const;
 
  private:
-  model::HiddenSet accounts_;
+  struct SeqRange {
+    std::uint64_t first = 0;
+    std::uint64_t last = 0;
+  };
+
+  void add(std::string_view did, std::uint64_t seq, bool hides);
+  void add_row(const Batch& log, std::size_t row);
+  Result<void> read_blocks(StoreView& view, const ScanRequest& request, SeqRange range);
+  Result<void> read_indexed(StoreView& view, Archive& archive, const ScanRequest& request,
+                            SeqRange range);
+
+  LastStatuses statuses_;
+  std::optional<SeqRange> skipped_;
   std::optional<Finding> damage_;
+  std::optional<Finding> slowness_;
+  std::uint64_t sealed_blocks_read_ = 0;
 };
 
 // A scan of the log without the creates and updates of hidden accounts. Their deletes and markers
 // remain, because a consumer needs them to remove what it has.
-//
-// If the archive has an index, a scan that may need few rows looks up only their accounts.
-// `is_indexed` is called only for such a scan, and may be null.
 Result<ScanSummary> scan_active_log(StoreView& view, const ScanRequest& request, BatchSink& sink,
-                                    FindingSink& findings,
-                                    const std::function<bool()>& is_indexed = nullptr);
+                                    FindingSink& findings);
 
 }  // namespace varve::jss

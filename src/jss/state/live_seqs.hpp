@@ -6,6 +6,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "jss/state/active_accounts.hpp"
 #include "jss/state/live_records.hpp"
 
 namespace varve::jss {
@@ -14,7 +15,8 @@ namespace varve::jss {
 class LiveSeqs {
  public:
   // Ends the input of `records`. ErrorCode::limit if the set needs more than `max_bytes`.
-  static Result<LiveSeqs> of(LiveRecords& records, std::uint64_t max_bytes);
+  static Result<LiveSeqs> of(LiveRecords& records, const HiddenAccounts& hidden,
+                             std::uint64_t max_bytes);
 
   bool contains(std::uint64_t seq) const;
   std::uint64_t count() const { return count_; }

@@ -227,11 +227,10 @@ Result<ScanSummary> ReferringRecords::check(FindingSink& findings) {
                  for_each_table_key(batch, [&](const FoldFields& key) { note(key); });
                  return versions_.partial || !watch.refusal();
                }));
-  if (const auto hides = versions_.options.find(model::k_active_only_option);
-      hides != versions_.options.end()) {
-    log.options.insert(*hides);
-    VARVE_ASSIGN(const HiddenAccounts hidden, HiddenAccounts::find(archive_, log));
-    hidden.report_damage(watch, read);
+  if (hides_accounts(versions_)) {
+    HiddenAccounts hidden;
+    VARVE_TRY(hidden.read(archive_, log));
+    hidden.report(watch, read);
     for (auto& [did, account] : accounts_) {
       account.last_end_seq = hidden.contains(did) ? UINT64_MAX : account.last_end_seq;
     }

@@ -97,8 +97,13 @@ void compute_state_texts(std::span<const FoldFields> records, const model::Proje
 class SortedDelivery {
  public:
   SortedDelivery(RangeCutter cutter, const std::optional<FoldKey>& after,
-                 const StateBatchMaker& maker, model::ScanDelivery& delivery)
-      : cutter_(std::move(cutter)), after_(after), maker_(maker), delivery_(delivery) {}
+                 const HiddenAccounts& hidden, const StateBatchMaker& maker,
+                 model::ScanDelivery& delivery)
+      : cutter_(std::move(cutter)),
+        after_(after),
+        hidden_(hidden),
+        maker_(maker),
+        delivery_(delivery) {}
 
   Result<bool> run(unsigned threads) {
     decoders_.resize(threads);
@@ -154,7 +159,8 @@ class SortedDelivery {
       job.done = std::unexpected(std::move(merged).error());
     } else {
       std::erase_if(job.range->rows, [&](const FoldRow& row) {
-        return row.role() != FoldRole::record || (after_ && compare_keys(row, after_->row()) <= 0);
+        return row.role() != FoldRole::record || hidden_.contains(row.did()) ||
+               (after_ && compare_keys(row, after_->row()) <= 0);
       });
     }
   }
@@ -198,6 +204,7 @@ class SortedDelivery {
 
   RangeCutter cutter_;
   const std::optional<FoldKey>& after_;
+  const HiddenAccounts& hidden_;
   const StateBatchMaker& maker_;
   model::ScanDelivery& delivery_;
   std::vector<base::ZstdDecoder> decoders_;
@@ -246,9 +253,9 @@ Batch StateBatchMaker::make(std::span<const FoldFields> records) const {
 }
 
 Result<bool> deliver_sorted(RangeCutter cutter, const std::optional<FoldKey>& after,
-                            const StateBatchMaker& maker, unsigned threads,
-                            model::ScanDelivery& delivery) {
-  return SortedDelivery(std::move(cutter), after, maker, delivery).run(threads);
+                            const HiddenAccounts& hidden, const StateBatchMaker& maker,
+                            unsigned threads, model::ScanDelivery& delivery) {
+  return SortedDelivery(std::move(cutter), after, hidden, maker, delivery).run(threads);
 }
 
 }  // namespace varve::jss

@@ -7,6 +7,7 @@
 
 #include "engine/row_batcher.hpp"
 #include "engine/scan_delivery.hpp"
+#include "jss/state/active_accounts.hpp"
 #include "jss/state/run_merge.hpp"
 
 namespace varve::jss {
@@ -35,11 +36,11 @@ class StateBatchMaker {
   KeptPayload kept_ = KeptPayload::none;
 };
 
-// Merges the ranges and delivers their records, or only those with a key above `after`. Where
-// batches end does not depend on threads or memory, unless nearly all rows are superseded. False if
-// the delivery asked to stop.
+// Merges the ranges and delivers the records that are not hidden, or only those with a key above
+// `after`. Where batches end does not depend on threads or memory, unless nearly all rows are
+// superseded. False if the delivery asked to stop.
 Result<bool> deliver_sorted(RangeCutter cutter, const std::optional<FoldKey>& after,
-                            const StateBatchMaker& maker, unsigned threads,
-                            model::ScanDelivery& delivery);
+                            const HiddenAccounts& hidden, const StateBatchMaker& maker,
+                            unsigned threads, model::ScanDelivery& delivery);
 
 }  // namespace varve::jss

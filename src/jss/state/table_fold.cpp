@@ -29,7 +29,7 @@ TableFold::TableFold(const ScanRequest& versions, const TableRowMaker& maker,
       keeping_(keeping_request_, kept, no_findings_, keeping_summary_),
       conversion_(
           [this, &maker](const Batch& log, std::size_t row) {
-            return !kept_.is_full() && maker.is_version(log, row) && is_selected(log, row) &&
+            return !kept_.is_full() && maker.is_version(log, row) && wants_row(query_, log, row) &&
                    wanted_.contains(log, row);
           },
           [this, &maker](const Batch& log, std::span<const std::uint32_t> rows) {
@@ -64,20 +64,14 @@ Result<ScanSummary> TableFold::run(StoreView& archive, bool is_local, FindingSin
   return folded;
 }
 
-void TableFold::begin(ScanRequest& log, const HiddenAccounts& hidden,
-                      std::uint64_t last_sealed_seq) {
+void TableFold::begin(ScanRequest& log, std::uint64_t last_sealed_seq) {
   std::erase(log.columns, "rev");
   log.mapper = this;
   log_ = log;
-  hidden_ = hidden;
   last_sealed_seq_ = last_sealed_seq;
   if (sort_) {
     sort_.emplace(settings_);  // a remote scan starts again if the server has compacted meanwhile
   }
-}
-
-bool TableFold::is_selected(const Batch& log, std::size_t row) const {
-  return wants_row(query_, log, row) && !hidden_.contains(log.columns[k_log_did].bytes(row));
 }
 
 std::optional<FoldFields> TableFold::key_of(const Batch& log, std::size_t row) const {
@@ -87,7 +81,7 @@ std::optional<FoldFields> TableFold::key_of(const Batch& log, std::size_t row) c
   }
   key->collection = {};  // as in the kept rows
   // A record that the filters reject still replaces the older ones of its path.
-  if (key->role == FoldRole::record && !is_selected(log, row)) {
+  if (key->role == FoldRole::record && !wants_row(query_, log, row)) {
     key->role = FoldRole::tombstone;
   }
   return key;
@@ -184,7 +178,7 @@ Result<void> TableFold::end_sort(StoreView& archive) {
       return std::unexpected(*watch.refusal());
     }
   }
-  VARVE_ASSIGN(live_, LiveSeqs::of(*sort_, versions_.max_memory_bytes));
+  VARVE_ASSIGN(live_, LiveSeqs::of(*sort_, hidden_, versions_.max_memory_bytes));
   sort_.reset();
   return {};
 }

@@ -11,6 +11,7 @@
 #include <atomic>
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "jss/read/key_mapper.hpp"
 #include "jss/read/select.hpp"
@@ -49,13 +50,14 @@ class TableFold final : public KeyMapper, public BatchSink {
 
   // For the scan of the state, before it passes the rows of `log` to consume(). Adapts `log`.
   // `last_sealed_seq` serves to predict the memory that the pass needs.
-  void begin(ScanRequest& log, const HiddenAccounts& hidden, std::uint64_t last_sealed_seq);
+  void begin(ScanRequest& log, std::uint64_t last_sealed_seq);
+  // For that scan, after the last row.
+  void hide(HiddenAccounts hidden) { hidden_ = std::move(hidden); }
   bool needs_records() const override { return makes_of_records_ && !kept_.is_full(); }
   void map(Batch& log) const override { conversion_.map(log); }
   Result<bool> consume(Batch log) override;
 
  private:
-  bool is_selected(const Batch& log, std::size_t row) const;
   std::optional<FoldFields> key_of(const Batch& log, std::size_t row) const;
   // False, without effect, if the seqs do not ascend strictly.
   bool remember(const Batch& log);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// What `record --index` does continuously, done once for `varve index`.
+// What a recorder does continuously, done once for `varve index`.
 #pragma once
 
 #include <string>

@@ -246,15 +246,15 @@ class LookupCost(unittest.TestCase):
         questions = []
         for at, (table, column, targets) in enumerate(REFERENCES):
             first, where = 101 + 300 * at, f"where {column} = '{targets[0]}'"
-            live = [(first,), (first + 200,)]
-            questions.append(([f"select seq from {table} {where}"], live, 8))
-        where, live = f"where subject_uri = '{POSTS[0]}'", [(101,), (301,)]
+            live = [(first,)]
+            questions.append(([f"select seq from {table} {where}"], live, 10))
+        where, live = f"where subject_uri = '{POSTS[0]}'", [(101,)]
         liked = f"from posts p join likes l on l.subject_uri = p.uri where p.uri = '{POSTS[0]}'"
         questions += [
             ([f"select l.seq {liked} order by 1"], live, 12),
-            ([f"select count(*) from likes {where}"], [(2,)], 8),
+            ([f"select count(*) from likes {where}"], [(1,)], 10),
             ([f"select seq from likes_log {where}"], [(101,), (201,), (301,)], 3),
-            (["--active-only", f"select seq from likes {where}"], [(101,)], 10),
+            (["--include-hidden", f"select seq from likes {where}"], [(101,), (301,)], 8),
             (["--active-only", f"select seq from likes_log {where}"], [(101,), (201,)], 5),
         ]
         for path in self.paths:
@@ -269,7 +269,7 @@ class LookupCost(unittest.TestCase):
         store, before = varve.open(self.paths[1], threads=1), bytes_read()
         rows = list(store.sql(f"select seq from likes where subject_uri = '{POSTS[0]}'"))
         self.check(self.paths[1], bytes_read() - before, 10)
-        self.assertEqual([row["seq"] for row in rows], [101, 301])
+        self.assertEqual([row["seq"] for row in rows], [101])
 
     def test_an_earlier_index_serves_its_own_keys_until_it_is_rebuilt(self):
         path = indexed(self.paths[0])
@@ -280,9 +280,9 @@ class LookupCost(unittest.TestCase):
         self.assertEqual(rows, [(1601,)])
         self.check(path, read, 4)
         likes = f"select seq from likes where subject_uri = '{POSTS[0]}'"
-        self.assertEqual(sql(path, "sqlite", likes), [(101,), (301,)])
+        self.assertEqual(sql(path, "sqlite", likes), [(101,)])
         run("index", path)
-        self.check(path, cost_of(path, "sqlite", likes)[1], 8)
+        self.check(path, cost_of(path, "sqlite", likes)[1], 10)
 
     def test_a_damaged_part_of_the_footer_is_reported_if_a_lookup_uses_it(self):
         segment = min(self.paths[0].glob("*.jss"))

@@ -344,8 +344,9 @@ class LifeDataset : RestartingReader {
 
   void follow() {
     Printed::Command words{
-        "export",      k_life_archive, "--table=posts", "--partition-by=did", "--apply-deletes",
-        "--allow-gap", "-o",           "/dataset"};
+        "export",          k_life_archive, "--table=posts",    "--partition-by=did",
+        "--apply-deletes", "--allow-gap",  "--include-hidden", "-o",
+        "/dataset"};
     Printed done = life_.varve(words);
     if (done.exit_code == 64 || (done.says("--force") && !life_.during("damage"))) {
       words.emplace_back("--force");

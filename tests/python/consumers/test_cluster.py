@@ -168,17 +168,18 @@ class Dask(Shuffling, ArchiveTest):
                     found.sort_by("seq").to_pylist(), wanted.sort_by("seq").to_pylist()
                 )
 
-    def test_active_only_keeps_the_shuffle(self):
+    def test_hidden_accounts_keep_the_shuffle(self):
         store = with_hidden_accounts(self.scratch / "feed")
-        opened = varve.open(store.path, active_only=True)
-        for scan in (store.table("posts", active_only=True), opened.state()):
+        opened = varve.open(store.path, include_hidden=True)
+        scans = store.table("posts"), store.state(), store.table("posts", include_hidden=True)
+        for scan, count in zip((*scans, opened.state()), (7, 7, 13, 13), strict=True):
             found = sorted(scan.to_dask(3).compute()["seq"])
             self.assertEqual(found, sorted(row["seq"] for row in scan))
-            self.assertEqual(len(found), 7)
+            self.assertEqual(len(found), count)
         before = METERS[0]()
-        len(varve.open(LARGE).table("posts", columns=["seq"], active_only=True).to_dask(16))
+        len(varve.open(LARGE).table("posts", columns=["seq"]).to_dask(16))
         size = sum(file.stat().st_size for file in LARGE.iterdir())
-        self.assertLess((METERS[0]() - before) / size, 2.4)
+        self.assertLess((METERS[0]() - before) / size, 1.2)
 
     def test_saved_lists_and_structs_open_in_a_process_without_varve(self):
         store = varve.open(ARCHIVE)
@@ -279,11 +280,11 @@ class Spark(Shuffling, ArchiveTest):
         likes = varve.spark.load(self.spark, ARCHIVE, table="likes").select("uri", "subject_uri")
         self.assertEqual(sorted(map(tuple, likes.collect())), LIKES)
 
-    def test_active_only_is_true_or_false(self):
+    def test_include_hidden_is_true_or_false(self):
         store = with_hidden_accounts(self.scratch / "feed")
         for flag in (True, False):
-            found = varve.spark.load(self.spark, store.path, table="posts", active_only=flag)
-            wanted = [row["seq"] for row in store.table("posts", active_only=flag)]
+            found = varve.spark.load(self.spark, store.path, table="posts", include_hidden=flag)
+            wanted = [row["seq"] for row in store.table("posts", include_hidden=flag)]
             self.assertEqual(sorted(row.seq for row in found.collect()), sorted(wanted))
 
     def test_options_skip_blocks_and_a_condition_stays_with_its_query(self):

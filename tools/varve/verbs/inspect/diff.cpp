@@ -10,6 +10,7 @@
 #include "io/read_meter.hpp"
 #include "model/descriptor.hpp"
 #include "model/snapshot.hpp"
+#include "model/table_options.hpp"
 #include "store/diff.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/read/scan_verb.hpp"
@@ -57,6 +58,7 @@ class FaceComparison {
   Result<store::DiffSummary> compare(Face face) {
     VARVE_ASSIGN(ScanRequest request, scan_request(session_, a_, face));
     request.partial = true;
+    request.options[model::k_include_hidden_option] = "1";
     if (face == Face::state && !session_.has("only")) {  // the records have been compared
       request.options[model::k_optional_state_option] = "1";
     }

@@ -25,7 +25,7 @@ const Registration k_index({
         "that a lookup needs, such as those with the likes of a post or the followers of an "
         "account. An index never changes an answer.\n\n"
         "No segment is modified, and a recorder or a Jetstream server may be running. "
-        "`record --index` keeps the index current.",
+        "`record` and `feed` keep the index current.",
     .operands = {{"ARCHIVE", "the directory of a jss archive"}},
     .examples = {{"index archive/", "build what is missing or stale"},
                  {"index --remove archive/", "remove the index"}},

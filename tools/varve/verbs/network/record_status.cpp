@@ -55,7 +55,7 @@ constexpr std::array k_record_metrics{
     RecordMetric{"switches_total", "Changes of the server.", &RecordCounters::switches},
     RecordMetric{"compactions_total", "Completed compactions.", &RecordCounters::compactions},
     RecordMetric{"maintenance_failures_total",
-                 "Failed compactions, passes of --keep, and passes of --index.",
+                 "Failed compactions, passes of --keep, and passes of indexing.",
                  &RecordCounters::maintenance_failures},
     RecordMetric{"stalled", "1 from a stall until the next event.", &RecordCounters::stalled},
     RecordMetric{"key_refused", "1 from a refusal of the API key until the next event.",

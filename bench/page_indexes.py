@@ -12,6 +12,7 @@ import re
 import statistics
 import subprocess
 import time
+import timeit
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -23,6 +24,7 @@ INDEXED = ("post_created_at", "comment_created_at", "comment_subject_uri")
 # The page is chosen first: without an index, SQLite would otherwise count for every post.
 PAGE = """select p.uri, (select count(*) from active_comment c where c.subject_uri = p.uri) n
           from (select uri from active_post order by created_at desc limit 20) p"""
+PLAIN_PAGE = "select * from active_post order by created_at desc limit 20"
 LABELS = f"""with recursive n (i) as (select 0 union all select i + 1 from n where i < 999999)
              insert into varve_labels (src, uri) select 'app',
              case i % 2 when 0 then 'did:web:u' || (5 * i) || '.example.org'
@@ -53,18 +55,14 @@ def events(first: int, end: int) -> Iterator[str]:
                           "collection": record["$type"], "rkey": str(key), "record": record}) + "\n"
 
 
-def page_seconds(database: Any, server: Any) -> float:
+def page_milliseconds(database: Any, server: Any, page: str = PAGE) -> float:
+    """The median on one connection, as an application keeps it."""
     if server:
-        database.run("analyze")
-        plan = json.loads(database.run(f"explain (analyze, format json) {PAGE}"))
-        return float(plan[0]["Execution Time"]) / 1000
-    start = time.perf_counter()
-    database.rows(PAGE)
-    return time.perf_counter() - start
-
-
-def page_milliseconds(database: Any, server: Any) -> float:
-    return 1000 * statistics.median(page_seconds(database, server) for _ in range(3))
+        plans = database.run("analyze;" + f"explain analyze {page};" * 3)
+        return statistics.median(map(float, re.findall(r"Execution Time: (\S+)", plans)))
+    with database.connect() as connection:
+        times = timeit.repeat(lambda: connection.execute(page).fetchall(), number=1, repeat=3)
+    return 1000 * statistics.median(times)
 
 
 def size_bytes(database: Any, server: Any) -> int:
@@ -110,8 +108,9 @@ def measure_page_indexes(report: Report, name: str, records: int, server: Any,
         figures["20 posts with their counts"] = [
             page_milliseconds(one, server) for one in databases], "ms"
         databases[0].run(LABELS)
-        report.note(f"page indexes, {name}, 20 posts with their counts, beside a million labels",
-                    page_milliseconds(databases[0], server), "ms")
+        for figure, page in ("20 posts", PLAIN_PAGE), ("20 posts with their counts", PAGE):
+            report.note(f"page indexes, {name}, {figure}, beside a million labels",
+                        page_milliseconds(databases[0], server, page), "ms")
     for figure, ((indexed, plain), unit) in figures.items():
         report.note(f"page indexes, {name}, {figure}", indexed, unit)
         report.note(f"page indexes, {name}, {figure}, without them", plain, unit)

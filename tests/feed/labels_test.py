@@ -261,6 +261,17 @@ class Sqlite(AnyDatabase, Moderated):
 class Postgres(OnPostgres, AnyDatabase, Moderated):
     PAST = "'2023-11-14'"
 
+    def test_a_page_reads_only_its_own_labels_although_they_outnumber_the_rows(self):
+        self.feed()
+        self.db.run(f"""
+            insert into posts (uri, did, seq) select 'at://did:web:u' || i || '/{POST}/k',
+                   'did:web:u' || i, i from generate_series(1, 2000) i;
+            insert into varve_labels (src, uri) select 'app', 'did:web:other' || i
+                   from generate_series(1, 20000) i;
+            create index on posts (seq); analyze""")
+        plan = self.db.run("explain select * from active_posts order by seq desc limit 20")
+        self.assertNotRegex(plan, "Sort|Seq Scan on (posts|varve_labels)")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -241,6 +241,24 @@ class Sqlite(AnyDatabase, Moderated):
         self.assertEqual((labeler.peers, self.network.directory.requests), ([], []))
         self.assertFalse((self.archive / "varve-labels.jsonl").exists())
 
+    def test_by_default_blueskys_bans_remove_no_user_of_an_application(self):
+        labeler = self.add_labeler(BLUESKY)
+        feed = self.start(*self.command(), "--labeler", BLUESKY)
+        wait_until(lambda: labeler.subscribers)
+        subjects = [f"at://{self.ada.did}/{name}/k" for name in (POST, NOTE)] + [self.ada.did]
+        for uri in subjects:
+            labeler.label(uri)
+        wait_until(lambda: self.columns("varve_labels")
+                   and self.values("select uri from varve_labels order by 1") == subjects)
+        feed.stop()
+        labeler.peers.clear()
+        self.lexicon(NOTE, {"text": TEXT})
+        # On loopback, the default is not followed, and keeps what it has.
+        for more, kept in ((), subjects), (("--app", self.lexicons, "--table", "*"), subjects[:1]):
+            self.feed("--labeler", "default", *more)
+            self.assertEqual(self.values("select uri from varve_labels order by 1"), kept)
+        self.assertEqual(labeler.peers, [])
+
     def test_an_account_that_returns_stays_hidden_while_no_server_has_its_absence(self):
         self.feed(*self.members(self.ada, self.bob))
         self.post(self.bob, "b")

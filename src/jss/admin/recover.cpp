@@ -139,6 +139,7 @@ Result<WriteReport> recover_active_segments(io::FileSystem& files, const std::st
   WriteReport report;
   report.dry_run = request.dry_run;
   VARVE_ASSIGN(const StorePlace place, open_place_to_write(files, path));
+  VARVE_TRY(refuse_emptied_segment(place));
   VARVE_ASSIGN(const auto names, active_names(place));
   if (!request.dry_run) {
     VARVE_TRY(refuse_writer(place, names));

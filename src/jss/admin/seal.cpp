@@ -88,6 +88,7 @@ Result<WriteReport> seal_store(io::FileSystem& files, const std::string& path,
   WriteReport report;
   report.dry_run = request.dry_run;
   VARVE_ASSIGN(const StorePlace place, open_place_to_write(files, path));
+  VARVE_TRY(refuse_emptied_segment(place));
   VARVE_ASSIGN(const auto found, find_active(place));
   if (!found) {
     return report;

@@ -29,6 +29,7 @@
 #include "jss/write/compaction_note.hpp"
 #include "jss/write/recovery.hpp"
 #include "jss/write/rewrite.hpp"
+#include "jss/write/seq_resumption.hpp"
 
 namespace varve::jss {
 
@@ -60,6 +61,7 @@ class Pass {
 
   Result<CompactionReport> run() {
     VARVE_ASSIGN(place_, open_place_to_write(files_, path_));
+    VARVE_TRY(refuse_emptied_segment(place_));
     VARVE_TRY(open_archive());
     VARVE_TRY(find_window());
     // What is hurt is met before anything is changed, as far as the first chunk goes.

@@ -100,6 +100,29 @@ Result<bool> last_is_active(const io::Directory& directory,
   return !header.has_value();
 }
 
+Result<std::optional<std::string>> emptied_last_segment(const StorePlace& place) {
+  if (!place.is_archive() || place.server_lock != nullptr) {
+    return std::nullopt;
+  }
+  VARVE_ASSIGN(const auto segments, list_segments(*place.directory));
+  if (segments.empty() || segments.back().identity.size_bytes > k_header_bytes) {
+    return std::nullopt;
+  }
+  VARVE_ASSIGN(const auto file, SegmentFile::open(*place.directory, segments.back().name));
+  VARVE_ASSIGN(const bool unborn, is_unborn(*file));
+  return unborn ? std::optional(segments.back().name) : std::nullopt;
+}
+
+Result<void> refuse_emptied_segment(const StorePlace& place) {
+  VARVE_ASSIGN(const auto emptied, emptied_last_segment(place));
+  if (!emptied) {
+    return {};
+  }
+  return fail(ErrorCode::damaged, k_corrupt_segment,
+              "the last segment has been emptied, so rows may be lost",
+              place.directory->path() + '/' + *emptied);
+}
+
 Result<std::uint64_t> last_settled_seq(const io::Directory& directory,
                                        std::span<const NumberedSegment> segments) {
   std::uint64_t last = 0;

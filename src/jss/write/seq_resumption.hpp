@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -15,6 +16,14 @@ namespace varve::jss {
 // believed once its checksum holds; ErrorCode::damaged otherwise.
 Result<bool> last_is_active(const io::Directory& directory,
                             const std::vector<NumberedSegment>& segments);
+
+// The name of an archive's last segment if it is empty, or one header of zeros. Varve publishes a
+// segment with its header, so this one may have had rows. Nullopt in a server's directory, where a
+// crash leaves such a file, and the server's database knows the true end.
+Result<std::optional<std::string>> emptied_last_segment(const StorePlace& place);
+// ErrorCode::damaged if there is one. A new header would hide the loss, and new rows would take the
+// numbers of the lost ones.
+Result<void> refuse_emptied_segment(const StorePlace& place);
 
 // The last segment with rows before another one. The name is empty if there is none.
 struct RowsBefore {

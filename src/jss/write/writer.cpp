@@ -158,6 +158,7 @@ struct Writer::Impl {
 Result<void> Writer::Impl::open_archive() {
   signals = io::RangeLocks(*place.directory);
   signals.hold(io::k_directory_writer_signal);
+  VARVE_TRY(refuse_emptied_segment(place));
   VARVE_ASSIGN(const auto removed, remove_temporaries(*place.directory, false));
   for (const std::string& name : removed) {
     opening.push_back({place.prefix + name, "remove", 0, 0});

@@ -70,7 +70,8 @@ TEST_F(ActiveSegment, MoreBlocksThanASegmentMayHaveAreNotCut) {
 TEST(ActiveSegments, ASegmentThatNeverGotItsHeaderGetsIt) {
   io::SimulatedFileSystem files;
   ASSERT_TRUE(files.put("/a/seg_0000000000.jss", {}));
-  const auto report = recover_store(files, "/a", {});
+  EXPECT_FALSE(recover_store(files, "/a", {}));  // in an archive, it may have had rows
+  const auto report = recover_store(files, "/a/seg_0000000000.jss", {});
   ASSERT_TRUE(report) << report.error().text();
   ASSERT_EQ(report->actions.size(), 1U);
   EXPECT_EQ(report->actions[0].what, "write header");

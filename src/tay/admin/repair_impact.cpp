@@ -92,8 +92,7 @@ void tell_lost_terms(io::Directory& root, const JobTable& jobs, SalvageReport& r
   Json::Array items;
   for (std::size_t i = 0; i < jobs.size(); ++i) {
     const Job& job = jobs.jobs()[i];
-    const bool can_run = !is_terminal(job.state) || job.state == JobState::discarded;
-    if (can_run && terms.find(job) == nullptr) {
+    if (may_still_run(job) && terms.find(job) == nullptr) {
       items.push_back(affected_job(job.id, job.state, jobs.text(job.worker)));
     }
   }
@@ -162,7 +161,8 @@ SalvageImpact::SalvageImpact(const Snapshot& snapshot, const Examination& found,
     first_change_ = snapshot.v2->manifest->tail_first_sequence;
   }
   find_holes();
-  is_end_lost_ = is_end_lost_ || model::context_of(request).lost_end_bytes;
+  is_end_lost_ = is_end_lost_ || model::context_of(request).lost_end_bytes ||
+                 (snapshot.v2 && snapshot.v2->is_epoch_doubtful);
 }
 
 void SalvageImpact::find_holes() {
@@ -399,6 +399,10 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
   }
   tell_lost_names(lost, report);
   tell_lost_terms(*snapshot_.root, jobs, report);
+  // The server holds a job whose predecessor is lost, with or without the option.
+  if (holds_jobs_ || affected.may_lose_jobs()) {
+    affected.hold_dependents(jobs, holds);
+  }
   const bool may_hold = affected.may_repeat_jobs() || has_backup_jobs;
   for (Consequence& one : std::move(affected).consequences(holds_jobs_)) {
     model::add_consequence(report, std::move(one));

@@ -64,7 +64,7 @@ bool is_partly_removed(const Result<WalkedEpoch>& source, std::uint64_t frontier
 // If the epoch `id` was compacted from another of the `ids`: the one of these two that adds nothing
 // to the other. Unset if both may have records of their own.
 std::optional<Id> redundant_epoch(const io::Directory& epochs, const Id& id,
-                                  const std::vector<Id>& ids) {
+                                  const std::vector<Id>& ids, DamagedEpochs damaged) {
   const auto epoch = epochs.open_directory(epoch_name(id));
   const auto manifest = epoch ? manifest_of(**epoch) : std::nullopt;
   if (!manifest || !manifest->source_epoch_id ||
@@ -83,12 +83,16 @@ std::optional<Id> redundant_epoch(const io::Directory& epochs, const Id& id,
   if (!source || !compacted) {
     return std::nullopt;
   }
-  // Damage could hide an epoch's own records, so only an intact one is ruled out.
-  if (compacted->intact && is_tail_copied(*compacted, *manifest, *source, {}).value_or(false)) {
+  const bool ignores_damage = damaged == DamagedEpochs::count_by_intact_records;
+  if ((compacted->intact || ignores_damage) &&
+      is_tail_copied(*compacted, *manifest, *source, {}).value_or(false)) {
     return id;
   }
-  if (source->intact && source->last_sequence() <= manifest->source_frontier) {
+  if ((source->intact || ignores_damage) && source->last_sequence() <= manifest->source_frontier) {
     return manifest->source_epoch_id;
+  }
+  if (ignores_damage && compacted->last_sequence() < manifest->tail_first_sequence) {
+    return id;
   }
   return std::nullopt;
 }
@@ -145,7 +149,7 @@ Result<bool> is_tail_copied(const WalkedEpoch& compacted, const Manifest& manife
 }
 
 Id identify_epoch(const Snapshot& snapshot, const io::Directory& epochs,
-                  const std::vector<io::DirectoryEntry>& entries) {
+                  const std::vector<io::DirectoryEntry>& entries, DamagedEpochs damaged) {
   const Snapshot::Marker* const current = snapshot.marker(k_current_name);
   const auto mentions = [current](ByteSpan part) {
     return current != nullptr && !std::ranges::search(current->bytes, part).empty();
@@ -169,7 +173,7 @@ Id identify_epoch(const Snapshot& snapshot, const io::Directory& epochs,
   }
   std::vector<Id> used = ids;
   for (const Id& id : ids) {
-    if (const std::optional<Id> redundant = redundant_epoch(epochs, id, ids)) {
+    if (const std::optional<Id> redundant = redundant_epoch(epochs, id, ids, damaged)) {
       std::erase(used, *redundant);
     }
   }

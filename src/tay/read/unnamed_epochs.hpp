@@ -33,10 +33,13 @@ Result<WalkedEpoch> walk_epoch(const io::Directory& epochs, const std::string& n
 Result<bool> is_tail_copied(const WalkedEpoch& compacted, const Manifest& manifest,
                             const WalkedEpoch& source, const EventBudget& budget);
 
+// Whether an epoch in which damage could hide records of its own is a candidate.
+enum class DamagedEpochs : std::uint8_t { count, count_by_intact_records };
+
 // Without a valid CURRENT: the epoch whose id or manifest digest is still legible in it, or else
 // the only epoch besides those that interrupted compactions have left. All zeros if there is
 // neither.
 Id identify_epoch(const Snapshot& snapshot, const io::Directory& epochs,
-                  const std::vector<io::DirectoryEntry>& entries);
+                  const std::vector<io::DirectoryEntry>& entries, DamagedEpochs damaged);
 
 }  // namespace varve::tay

@@ -340,7 +340,11 @@ Result<void> read_epochs(Snapshot& snapshot, V2State& state) {
   }
   Id& id = state.current.epoch_id;
   if (is_zero(id) && epochs) {
-    id = identify_epoch(snapshot, *epochs, entries);
+    id = identify_epoch(snapshot, *epochs, entries, DamagedEpochs::count);
+    state.is_epoch_doubtful = is_zero(id);
+  }
+  if (state.is_epoch_doubtful) {
+    id = identify_epoch(snapshot, *epochs, entries, DamagedEpochs::count_by_intact_records);
   }
   if (is_zero(id)) {
     return {};

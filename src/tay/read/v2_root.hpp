@@ -65,6 +65,7 @@ struct V2State {
   std::optional<Manifest> manifest;      // unset if it is missing or does not decode
   std::optional<IndexDescriptor> index;  // likewise
   bool has_newer_manifest = false;
+  bool is_epoch_doubtful = false;  // damage may hide later records in another one
   // What an index may refer to, by path below the root: this epoch's RECOVERY and the files of the
   // other epochs. Empty if the epoch's own segments are known to hold the whole state.
   std::map<std::string, io::FileIdentity> index_files;

@@ -245,12 +245,43 @@ class Salvaged(RecordTest):
         varve("backup", self.copy, "--into", nights)
         file.unlink()
         varve("repair", self.copy, "--yes", code=1)
-        self.assertIn("gaps --accept", varve("repair", self.copy, "--backups", nights).stdout)
+        varve("repair", self.copy, "--backups", nights)
+        self.assertEqual(gaps(self.copy), [])
         varve("backup", self.copy, "--into", nights, "--keep-last", 1)
         file.unlink()
+        varve("verify", self.copy, code=2)
         for _ in range(2):
-            varve("backup", self.copy, "--into", nights, "--keep-last", 1)
+            varve("backup", self.copy, "--into", nights, "--keep-last", 1, code=2)
         self.assertTrue(list(nights.rglob(file.name)))
+
+    def test_a_gap_that_has_regained_sparse_rows_hides_no_second_loss(self) -> None:
+        for first in 1, 21, 41, 61:
+            append(self.copy, first, first + 9)
+            varve("seal", self.copy)
+        file, nights = segments(self.copy)[1], self.directory / "nights"
+        varve("backup", self.copy, "--into", nights)
+        for _ in range(2):
+            file.unlink()
+            varve("verify", self.copy, code=2)
+            varve("repair", self.copy, "--yes", code=1)
+            self.assertEqual((gaps(self.copy), self.states()), ([(11, 40)], ["open"]))
+            self.assertIn("gaps --accept", varve("repair", self.copy, "--backups", nights).stdout)
+            (gap,) = json.loads(varve("gaps", self.copy, "--json").stdout)["gaps"]
+            varve("gaps", self.copy, "--accept", gap["id"])
+            self.assertIn("no problems", varve("verify", self.copy).stdout)
+
+    def test_only_a_repair_passes_an_emptied_last_segment(self) -> None:
+        for content in b"", bytes(256):
+            last = self.make(0)[-1]
+            last.write_bytes(content)
+            for verb in "append", "seal", "compact", "recover":
+                said = varve(verb, self.copy, text="", code=2).stderr
+                self.assertRegex(said, "(?s)has been emptied.*varve repair")
+            self.assertEqual(last.read_bytes(), content)
+            varve("repair", self.copy, "--yes", code=1)
+            self.assertEqual(gaps(self.copy)[0][0], 21)
+            varve("append", self.copy, text='{"kind":"identity","did":"did:plc:a"}')
+            self.assertGreater(last_seq(self.copy), 30)
 
     def test_a_refetch_closes_the_gaps_inside_a_missing_segment(self) -> None:
         url, files = self.make_recording()

@@ -464,6 +464,9 @@ Result<SalvageReport> FilledStore::salvage(const SalvageRequest& request, Findin
   }
   VARVE_ASSIGN(SalvageReport report, is_exact_ ? copy_exactly(filled, findings)
                                                : format_.salvage(store_, path_, filled, findings));
+  if (!report.target.empty() && !taken_.empty()) {
+    VARVE_TRY(rules_.finish_fill(files_, report.target));
+  }
   describe(report);
   // The receipt was written without that.
   if (!report.target.empty() && !context_of(request).defers_receipt) {

@@ -165,6 +165,11 @@ struct FillRules {
   // the copy's. An offer without `read` is dropped.
   virtual Result<void> fit_side_file(const FillWork&, Offer&) const { return {}; }
 
+  // Brings the side files of the new store at `path` into line with what a fill has put there.
+  virtual Result<void> finish_fill(io::FileSystem&, const std::string& /*path*/) const {
+    return {};
+  }
+
   // Reports what a quick `verify` does. It follows a dry run with the same request.
   virtual Result<void> check_quickly(const Format& format, io::FileSystem& files,
                                      const std::string& path, const SalvageRequest& request,

@@ -33,7 +33,7 @@ using model::FileWindow;
 using model::Proof;
 
 constexpr const char* k_outdated_gap_note =
-    "if the archive lists these rows as a gap, `varve gaps --accept` ends the warning";
+    "if the archive still lists these rows as a gap, `varve gaps --accept` ends the warning";
 
 Result<std::vector<model::LogFile>> archive_files(const model::FillWork& work) {
   VARVE_ASSIGN(const StorePlace own, open_place(work.files, work.store));
@@ -90,7 +90,8 @@ Result<void> doubt_salvaged_segments(model::FillWork& work, std::span<const mode
   std::vector<model::Gap> unlisted = copied.gaps;
   std::erase_if(unlisted, [&own](const model::Gap& gap) {
     const auto explains_it = [&gap](const model::Gap& one) {
-      return one.covers(gap) || is_damaged_line(one);
+      return one.covers(gap) || is_damaged_line(one) ||
+             (gap.has_regained_records && one.id() == gap.id());
     };
     return (!is_own_loss(gap) && !is_damaged_line(gap)) ||
            std::ranges::any_of(own.gaps, explains_it);
@@ -276,6 +277,9 @@ struct ArchiveFillRules final : model::LogFillRules {
       return fit_list_of_gaps(work, offer);
     }
     return {};
+  }
+  Result<void> finish_fill(io::FileSystem& files, const std::string& path) const override {
+    return revise_regained_gaps(files, path);
   }
   Result<void> check_quickly(const Format&, io::FileSystem& files, const std::string& path,
                              const SalvageRequest& request, FindingSink& findings) const override {

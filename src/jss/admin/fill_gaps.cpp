@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <set>
 #include <span>
 #include <string>
@@ -14,6 +15,9 @@
 #include "engine/salvage_context.hpp"
 #include "jss/format.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "jss/read/scan_events.hpp"
+#include "jss/read/segment_directory.hpp"
+#include "jss/read/segment_gap.hpp"
 #include "jss/write/record_note.hpp"
 #include "model/cursor.hpp"
 
@@ -39,7 +43,8 @@ struct MergedGaps {
 };
 
 Result<MergedGaps> merge_lists(std::string_view own, std::string_view copied, StoreView& store) {
-  constexpr std::size_t k_max_state_growth_bytes = 5;  // from "open" to "refetched"
+  constexpr std::size_t k_max_line_growth_bytes = 48;  // a new state, and the members after it
+  constexpr std::size_t k_min_line_bytes = 160;
   const std::vector<GapLine> lines = read_gap_lines(own);
   MergedGaps merged;
   std::set<std::string> ids;
@@ -72,8 +77,10 @@ Result<MergedGaps> merge_lists(std::string_view own, std::string_view copied, St
     has_other_gap |= line.is_lost && shows_other_gap(line.text, copied);
   }
   merged.exceeds_damage = has_other_gap ? added_bytes != 0 : added_bytes > damaged_bytes;
-  merged.explains_damage = !has_other_gap && !merged.exceeds_damage &&
-                           damaged_bytes <= added_bytes + added_lines * k_max_state_growth_bytes;
+  const std::size_t growth_bytes =
+      std::min(added_lines * k_max_line_growth_bytes, k_min_line_bytes);
+  merged.explains_damage =
+      !has_other_gap && !merged.exceeds_damage && damaged_bytes <= added_bytes + growth_bytes;
   for (const GapLine& line : lines) {
     if (!line.is_lost || !merged.explains_damage) {
       add(line);
@@ -109,7 +116,61 @@ Result<bool> may_have_newer_notes(const model::FillWork& work, StoreView& store,
          ours->value_or(model::Cursor()).last != theirs->value_or(model::Cursor()).last;
 }
 
+Result<std::uint64_t> rows_within(const model::Gap& gap, StoreView& store) {
+  ScanRequest request;
+  request.predicate.seq_first = gap.first;
+  request.predicate.seq_last = gap.last;
+  FindingList ignored(0);
+  std::uint64_t count = 0;
+  VARVE_TRY(scan_events(store, std::move(request), ignored, [&count](std::span<const Event> rows) {
+    count += rows.size();
+    return true;
+  }));
+  return count;
+}
+
 }  // namespace
+
+Result<void> revise_regained_gaps(io::FileSystem& files, const std::string& path) {
+  VARVE_ASSIGN(const StorePlace place, open_place(files, path));
+  VARVE_ASSIGN(const auto archive, Archive::open(files, path));
+  if (!place.is_archive() || archive->members().empty()) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto store, format().open(files, path, {}));
+  std::map<std::string, std::uint64_t> regained;  // rows, by id
+  for (const model::Gap& gap : archive->gaps()) {
+    const bool has_bounds = gap.first && gap.last;
+    VARVE_ASSIGN(const std::uint64_t rows, has_bounds ? rows_within(gap, *store) : 0);
+    if (rows != 0) {
+      regained[gap.id()] = rows;
+    }
+  }
+  if (regained.empty()) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto segments, list_segments(*place.directory));
+  const std::string& like = segments.back().name;
+  // What is still missing needs a line of its own before its gap stops accounting for it.
+  for (std::size_t at = 1; at < archive->members().size(); ++at) {
+    VARVE_ASSIGN(const auto hole, hole_before(*archive, at));
+    const auto still_covers = [&](const model::Gap& gap) {
+      return gap.covers(hole->gap) && !regained.contains(gap.id());
+    };
+    if (hole && hole->gap.recorded && std::ranges::none_of(archive->gaps(), still_covers)) {
+      VARVE_TRY(record_gap(*place.directory, hole->gap, like));
+    }
+  }
+  const auto revise = [&regained](model::Gap& gap) {
+    const auto found = regained.find(gap.id());
+    if (found == regained.end()) {
+      return true;
+    }
+    gap.has_regained_records = true;
+    return !gap.is_own_loss() || found->second <= gap.last.value_or(0) - gap.first.value_or(0);
+  };
+  return revise_gaps(*place.directory, revise, like);
+}
 
 Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) {
   VARVE_ASSIGN(model::FileWindow own, work.in_store(offer.file));

@@ -70,6 +70,8 @@ std::optional<model::Gap> decode_gap(std::string_view line) {
   gap.listed_origin = origin_of(gap);
   gap.state =
       base::value_named(model::k_gap_state_names, json["state"].text(), model::Gap::State::open);
+  gap.refetched_seq = json["refetched_seq"].number().value_or(0);
+  gap.has_regained_records = json["regained"].as<bool>().value_or(false);
   return gap;
 }
 
@@ -162,7 +164,14 @@ model::Gap parse_gap(std::string_view line) { return read_gap_line(line, false).
 
 std::string gap_line(model::Gap gap) {
   gap.listed_origin = origin_of(gap);
-  return with_checksum(gap.listed_json().text());
+  Json line = gap.listed_json();
+  if (gap.state == model::Gap::State::refetched && gap.refetched_seq != 0) {
+    line.set("refetched_seq", gap.refetched_seq);
+  }
+  if (gap.has_regained_records) {
+    line.set("regained", true);
+  }
+  return with_checksum(line.text());
 }
 
 std::vector<model::Gap> open_gaps(std::span<const model::Gap> recorded) {
@@ -217,7 +226,8 @@ Result<void> revise_gaps(io::Directory& directory, const std::function<bool(mode
   for (const GapLine& line : read_gap_lines(list)) {
     before += line.text + '\n';
     if (model::Gap gap = line.gap; revise(gap)) {
-      after += gap == line.gap && gap.state == line.gap.state ? line.text + '\n' : gap_line(gap);
+      std::string text = gap_line(gap);
+      after += text == gap_line(line.gap) ? line.text + '\n' : std::move(text);
     }
   }
   return after == before ? Result<void>()
@@ -225,7 +235,8 @@ Result<void> revise_gaps(io::Directory& directory, const std::function<bool(mode
 }
 
 Result<void> set_gap_states(io::Directory& directory,
-                            const std::map<std::string, model::Gap::State>& states) {
+                            const std::map<std::string, model::Gap::State>& states,
+                            std::uint64_t last_seq) {
   if (states.empty()) {
     return {};
   }
@@ -238,8 +249,10 @@ Result<void> set_gap_states(io::Directory& directory,
     });
     if (const auto own = states.find(gap.id()); own != states.end()) {
       gap.state = own->second;
+      gap.refetched_seq = last_seq;
     } else if (outer != named.end() && gap.state == model::Gap::State::open) {
       gap.state = states.at(outer->id());
+      gap.refetched_seq = last_seq;
     }
     return true;
   };
@@ -252,6 +265,13 @@ Result<void> record_gap(io::Directory& directory, const model::Gap& gap, std::st
   const std::string id = gap.id();
   if (std::ranges::any_of(read_gap_lines(text),
                           [&id](const GapLine& one) { return one.gap.id() == id; })) {
+    const auto renew = [&](model::Gap& listed) {
+      if (listed.has_regained_records && listed.id() == id) {
+        listed = gap;
+      }
+      return true;
+    };
+    VARVE_TRY(revise_gaps(directory, renew, segment));
     return directory.sync();  // the run that wrote it may have been killed before this
   }
   const std::string line = gap_line(gap);

@@ -25,8 +25,8 @@ namespace varve::jss {
 inline constexpr std::string_view k_gaps_note_name = "varve-gaps.jsonl";
 inline constexpr std::string_view k_retention_note_name = "varve-retention.json";
 
-// A line of the list is Gap::listed_json() with a checksum (note_json.hpp). Earlier releases wrote
-// only Gap::json(), and such a gap is open.
+// A line of the list is Gap::listed_json(), then "refetched_seq" and "regained" if they are set,
+// and a checksum (note_json.hpp). Earlier releases wrote only Gap::json(), and such a gap is open.
 struct GapLine {
   std::string text;  // without the line feed
   model::Gap gap;
@@ -52,8 +52,8 @@ void report_extent(model::LogExtent extent, std::span<const model::Gap> recorded
 
 // The gaps that the archive's writers accepted, oldest first.
 Result<std::vector<model::Gap>> read_gaps(const io::Directory& directory);
-// Adds a gap, atomically and durably, unless it is already recorded. Call it before any row after
-// the gap is written. The note gets the permissions of the file `segment`.
+// Adds a gap, atomically and durably, unless it is already recorded and has regained no rows. Call
+// it before any row after the gap is written. The note gets the permissions of the file `segment`.
 Result<void> record_gap(io::Directory& directory, const model::Gap& gap, std::string_view segment);
 
 // Removes the gaps for which `revise` returns false, and stores its changes to the others. All
@@ -62,9 +62,10 @@ Result<void> revise_gaps(io::Directory& directory, const std::function<bool(mode
                          std::string_view segment);
 
 // Changes the gaps that have these ids, likewise. The caller is the archive's only writer, and has
-// made the rows of a refetch durable.
+// made the rows of a refetch durable. `last_seq`: that of the archive, if any gap was refetched.
 Result<void> set_gap_states(io::Directory& directory,
-                            const std::map<std::string, model::Gap::State>& states);
+                            const std::map<std::string, model::Gap::State>& states,
+                            std::uint64_t last_seq = 0);
 
 // Gives the archive in `to` the list of `from`, if that has one.
 Result<void> copy_gaps(const io::Directory& from, io::Directory& to, std::string_view segment);

@@ -185,11 +185,23 @@ Error RecordedArchive::explain(Error error) const {
   return io::explain_full_disk(std::move(error), *place_->directory, k_needed_bytes);
 }
 
+// Other writers refuse such a segment. A recorder fetches its rows again, or lists a gap.
+Result<void> RecordedArchive::restart_emptied_segment() {
+  VARVE_ASSIGN(const auto emptied, jss::emptied_last_segment(*place_));
+  if (emptied) {
+    VARVE_TRY(jss::ActiveSegment::resume(*place_->directory, *emptied, 1, {}));
+    options_.notify(base::format(
+        "warning: {}: {} has been emptied, so the recorder resumes before it", path_, *emptied));
+  }
+  return {};
+}
+
 Result<void> RecordedArchive::open_writer() {
   jss::WriterOptions settings;
   settings.threads = options_.threads;
   settings.block_bytes = std::uint64_t{4} << 20;
   settings.rotation_bytes = seal_bytes();
+  VARVE_TRY(retry_while_locked([this] { return restart_emptied_segment(); }));
   auto opened =
       retry_while_locked([&] { return jss::Writer::open(world_.files, path_, settings); });
   if (!opened && opened.error().code == ErrorCode::damaged) {
@@ -303,8 +315,21 @@ Result<void> RecordedArchive::mark_refetched(const std::vector<std::string>& ids
   for (const std::string& id : ids) {
     states[id] = model::Gap::State::refetched;
   }
-  return write_after_rows(
-      [&](const std::string&) { return jss::set_gap_states(*place_->directory, states); });
+  return write_after_rows([&](const std::string&) {
+    return jss::set_gap_states(*place_->directory, states, counters_.last_seq);
+  });
+}
+
+Result<void> RecordedArchive::reopen_lost_refetches() {
+  const auto reopen = [this](model::Gap& gap) {
+    if (gap.refetched_seq > counters_.last_seq) {
+      gap.state = model::Gap::State::open;
+    }
+    return true;
+  };
+  return write_after_rows([&](const std::string& segment) {
+    return jss::revise_gaps(*place_->directory, reopen, segment);
+  });
 }
 
 Result<std::vector<model::Gap>> RecordedArchive::gaps() {

@@ -51,6 +51,9 @@ class RecordedArchive {
   Result<void> record_gap(const model::Gap& gap);
   // Marks the gaps that have these ids, once all rows are durable.
   Result<void> mark_refetched(const std::vector<std::string>& ids);
+  // Opens the gaps again whose refetch ended after the archive's last seq. Later rows hide that, so
+  // call it before the first append.
+  Result<void> reopen_lost_refetches();
   Result<std::vector<model::Gap>> gaps();
   // The segments as they are now, and a view of all rows that were appended.
   Result<std::unique_ptr<jss::Archive>> list() const;
@@ -107,6 +110,7 @@ class RecordedArchive {
   Result<void> write_after_rows(
       const std::function<Result<void>(const std::string& segment)>& write);
   Result<void> lock();
+  Result<void> restart_emptied_segment();
   Result<void> open_writer();
   Result<void> read_times();
   Result<void> forget_lost_end(std::uint64_t next_seq);

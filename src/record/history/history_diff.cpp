@@ -370,6 +370,23 @@ Result<void> HistoryDiff::compare_fetched(const jss::Event& row) {
   return changes.add(record);
 }
 
+namespace {
+
+// Such a segment may have gone since the fetch was planned. The last ones leave no hole.
+Result<void> refuse_missing_segments(StoreView& view, std::uint64_t last_seq) {
+  VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(view));
+  VARVE_ASSIGN(const auto last, scan_marks(view, {}, 1, true));
+  const std::uint64_t end = std::max(last.empty() ? 0 : last.front().seq,
+                                     extent.segments.empty() ? 0 : extent.segments.back().last);
+  if (end < last_seq || !std::ranges::all_of(extent.holes, &model::Gap::recorded)) {
+    return fail(ErrorCode::damaged, model::k_hole_reason,
+                "the archive has lost a segment; run `varve repair` on it first");
+  }
+  return {};
+}
+
+}  // namespace
+
 Result<std::optional<std::uint64_t>> first_segment_of(RecordedArchive& archive) {
   VARVE_ASSIGN(const auto view, archive.open_view());
   VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*view));
@@ -396,6 +413,9 @@ Result<void> HistoryDiff::fold_recorded(const std::function<bool()>& stop) {
   if (is_plan_outdated) {
     return fail(ErrorCode::locked, reasons::k_changed_while_reading,
                 "retention has removed rows since the fetch was planned");
+  }
+  if (terms.is_partial) {
+    VARVE_TRY(refuse_missing_segments(*view, terms.last_seq));
   }
   VARVE_TRY(
       jss::scan_events(*view, request, watch, each_row_until(stop, [&](const jss::Event& row) {

@@ -16,7 +16,8 @@ namespace varve::serve {
 namespace {
 
 // A reader may have had the rows that a refetch had added for a gap. Only a further gap tells it
-// that the archive no longer has them.
+// that the archive no longer has them. The note is the evidence for an unfinished refetch, and for
+// the gaps that release 0.9 has closed.
 bool has_lost_repair_of(std::span<const model::Gap> gaps, const jss::RecordNote& stored,
                         std::uint64_t last_seq) {
   // These continue by themselves, and a crash can leave their note ahead of their rows.
@@ -65,6 +66,24 @@ Result<void> FeedPosition::load(const std::string& first_host) {
   for (const model::Gap& gap : gaps) {
     lost_end_ = std::max(lost_end_, jss::is_own_loss(gap) ? gap.last.value_or(0) + 1 : 0);
   }
+  const bool reopens = std::ranges::any_of(
+      gaps, [this](const model::Gap& gap) { return gap.refetched_seq > counters_.last_seq; });
+  if (has_rows()) {
+    VARVE_TRY(load_last_rows());
+  }
+  if (const std::int64_t end_us = counters_.last_time_us;
+      has_rows() && end_us != 0 && options_.orders == nullptr &&
+      (reopens || has_lost_repair_of(gaps, stored_note_, counters_.last_seq))) {
+    VARVE_TRY(archive_.record_gap({.since_us = end_us,
+                                   .until_us = end_us,
+                                   .cause = "the archive has lost rows that a refetch had added",
+                                   .source = first_host,
+                                   .listed_origin = model::Gap::Origin::lost_refetch}));
+  }
+  if (reopens) {
+    options_.notify("warning: the archive has lost rows of a refetch, so its gaps are open again");
+    VARVE_TRY(archive_.reopen_lost_refetches());
+  }
   if (!has_rows()) {
     if (!options_.from.empty() && next_row_ == 1) {
       note_.live_after_seq.reset();
@@ -76,16 +95,6 @@ Result<void> FeedPosition::load(const std::string& first_host) {
     note_.filters = filter_.hash();
     reset_start();
     return note_.from_seq || note_.from_time_us ? save_note() : Result<void>();
-  }
-  VARVE_TRY(load_last_rows());
-  if (const std::int64_t end_us = counters_.last_time_us;
-      end_us != 0 && options_.orders == nullptr &&
-      has_lost_repair_of(gaps, stored_note_, counters_.last_seq)) {
-    VARVE_TRY(archive_.record_gap({.since_us = end_us,
-                                   .until_us = end_us,
-                                   .cause = "the archive has lost rows that a refetch had added",
-                                   .source = first_host,
-                                   .listed_origin = model::Gap::Origin::lost_refetch}));
   }
   if (options_.from.seq <= 1U && options_.from.seq && (note_.from_time_us || note_.from_seq > 1U) &&
       !note_.is_unplaced(1)) {

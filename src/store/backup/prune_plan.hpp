@@ -30,7 +30,9 @@ struct BackupFacts {
   // A part of the store that it is the last to have intact, such as a consumer's place.
   std::string intact_part = {};
   bool part_is_missing = false;  // from the store, which `verify` cannot show
-  std::string lost_key = {};     // a key file that the store lacks, and that it is the last to have
+  // That part is a list of gaps, without which a lost record can pass for a compacted one.
+  bool part_lists_gaps = false;
+  std::string lost_key = {};  // a key file that the store lacks, and that it is the last to have
   // It is the newest verified backup that has no data of a later release, and later ones have some.
   bool is_last_understood = false;
 
@@ -57,6 +59,7 @@ constexpr bool is_held(BackupFate fate, const BackupFacts& facts) {
                                 facts.succession == model::Succession::lost;
   return is_of_lost_store || fate == BackupFate::last_copy ||
          fate == BackupFate::before_replacement ||
+         (fate == BackupFate::last_intact && facts.part_lists_gaps) ||
          (facts.held && (fate == BackupFate::in_use || fate == BackupFate::unchecked));
 }
 

@@ -121,16 +121,16 @@ Result<void> SparedParts::survey_newest() {
   return {};
 }
 
-Result<bool> SparedParts::is_lost(const std::string& file, const std::string& copy) const {
-  if (!emptied_.contains(file)) {
-    return true;
-  }
+Result<bool> SparedParts::lists_lost_gap(const std::string& copy) const {
   VARVE_ASSIGN(const auto earlier, open_view(format_, files_, copy, options_));
   VARVE_ASSIGN(const auto later, open_view(format_, files_, newest_, options_));
   VARVE_ASSIGN(const auto gaps, model::list_gaps(*earlier));
+  VARVE_ASSIGN(auto listed, model::list_gaps(*later));
+  std::erase_if(listed, [](const model::LogGap& gap) { return !gap.recorded; });
   for (const model::LogGap& gap : gaps) {
     // A recorder takes a lost end off the list, and may thus empty it.
-    if (gap.recorded && (gap.last || !gap.source.empty())) {
+    if (gap.recorded && (gap.last || !gap.source.empty()) &&
+        std::ranges::count(listed, gap.id(), &model::Gap::id) == 0) {
       VARVE_ASSIGN(const bool applies, model::lacks_records_of(gap, format_, *later));
       if (applies) {
         return true;
@@ -173,7 +173,7 @@ Result<void> SparedParts::add_older(const std::string& copy, BackupFacts& facts)
     if (!found.must_remain() || known_.contains(file)) {
       continue;
     }
-    VARVE_ASSIGN(const bool is_missing, is_lost(file, copy));
+    VARVE_ASSIGN(const bool is_missing, emptied_.contains(file) ? lists_lost_gap(copy) : true);
     if (is_missing) {
       known_.insert(file);
       wanted_.emplace(file, file);
@@ -199,6 +199,8 @@ Result<void> SparedParts::add_older(const std::string& copy, BackupFacts& facts)
     }
     return has_it && facts.verified;  // other damage may hide the warning
   });
+  facts.part_lists_gaps = !facts.intact_part.empty() && format_.descriptor().repair.lists_gaps &&
+                          lists_lost_gap(copy) != false;
   return {};
 }
 

@@ -46,8 +46,8 @@ class SparedParts {
   Result<Parts> damaged_parts(const std::string& copy) const;
   Result<void> survey_newest();
   Result<void> find_lost_key(const std::string& copy, BackupFacts& facts);
-  // Of a side file that `copy` has, and that is absent or empty in the newest copy.
-  Result<bool> is_lost(const std::string& file, const std::string& copy) const;
+  // Whether the copy lists a gap that the newest still has, but no longer lists.
+  Result<bool> lists_lost_gap(const std::string& copy) const;
 
   const Format& format_;
   io::FileSystem& files_;

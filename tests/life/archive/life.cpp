@@ -7,6 +7,8 @@
 #include <functional>
 
 #include "base/bytes.hpp"
+#include "jss/read/segment_directory.hpp"
+#include "jss/write/active_segment.hpp"
 
 namespace varve::test {
 
@@ -205,7 +207,6 @@ void ArchiveLife::record(const std::string& refetch) {
   now_.is_current = done && !during("damage");
   set_situation("a restored archive", during("a restored archive") && !done);
   if (now_.is_current) {
-    has_lost_end_with_note_ = has_lost_end_with_note_ && refetch != "all";
     check_refetched_gaps();
   }
 }
@@ -226,9 +227,7 @@ void ArchiveLife::check_refetched_gaps() {
   const TableValues live = live_records();
   for (const auto& [subject, versions] : now_.truth.versions) {
     const std::string value = live.contains(subject) ? live.at(subject) : "";
-    VARVE_RULE(loss_is_told,
-               !subject.starts_with("at://") || value == versions.back().value ||
-                   (has_lost_end_with_note_ && meet_known_failure("lost refetch with its note")),
+    VARVE_RULE(loss_is_told, !subject.starts_with("at://") || value == versions.back().value,
                "all gaps are called refetched, but " + subject + " is " + value);
   }
 }
@@ -258,7 +257,15 @@ void ArchiveLife::crash_recorder() {
 
 void ArchiveLife::maintain(const char* verb) {
   const TableValues before = live_records();
-  const Printed done = varve({verb, k_life_archive});
+  Printed done = varve({verb, k_life_archive});
+  // Release 0.9 gives such a segment a new header instead, and so does a recorder.
+  if (done.says("the last segment has been emptied")) {
+    VARVE_RULE(model, during("damage") && done.exit_code == 2, done.text());
+    const auto place = must(jss::open_place(disk, k_life_archive));
+    const std::string name = must(jss::list_segments(*place.directory)).back().name;
+    must(jss::ActiveSegment::resume(*place.directory, name, 1, {}));
+    done = varve({verb, k_life_archive});
+  }
   reread();
   VARVE_RULE(model, during("damage") || (done.exit_code <= 1 && live_records() == before),
              done.text());

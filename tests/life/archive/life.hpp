@@ -49,10 +49,6 @@ class ArchiveLife final : public ProductLife {
     ArchiveRow row;
     bool has_lost_gap = false;      // damage has hit the list that named it
     bool is_accounted_for = false;  // by an earlier repair
-    // A refetch had added it, and it was lost with the archive's end while more was to be fetched.
-    bool looks_unfinished = false;
-    // A refetch had added it, and damage has taken both the end and the note that named it.
-    bool has_lost_note = false;
     // It was lost with the end, and a new row has taken its seq. A compaction may drop that one.
     bool has_successor = false;
 
@@ -159,15 +155,12 @@ class ArchiveLife final : public ProductLife {
   std::map<std::uint64_t, LostRow> destroyed_;
   std::map<std::uint64_t, LostRow> stranded_;  // intact, but readers cannot get them
   std::set<std::string> reused_copies_;        // the bytes of those segments
-  std::set<std::string> taken_for_compacted_;  // lost rows whose gap was missing during a backup
   bool is_loss_visible_ = false;
   std::string salvaged_after_;  // the newest backup when a salvage last lost rows
   // The time of the last event when the archive last lost its first rows.
   std::optional<std::int64_t> lost_start_us_;
   bool may_miss_start_ = false;  // damage has taken a whole segment, or hit the note of retention
   bool has_lost_note_ = false;
-  std::set<std::string> rows_of_lost_notes_;  // the identities of those that a refetch had added
-  bool has_lost_end_with_note_ = false;
   bool needs_key_ = false;
   unsigned backups_made_ = 0;
 };

@@ -27,10 +27,6 @@ void ArchiveLife::end_damage() {
     }
     lost.is_accounted_for = true;
   }
-  has_lost_end_with_note_ =
-      has_lost_end_with_note_ ||
-      (damaged_.contains(path_of("varve-record.json")) && !destroyed_.empty() &&
-       now_.rows.upper_bound(destroyed_.rbegin()->first) == now_.rows.end());
   nightly_.end_damage();
   needs_key_ = needs_key_ || !record_note().refetch.empty();  // the note may be a backup's
   damaged_.clear();
@@ -212,9 +208,7 @@ bool ArchiveLife::may_be_unlisted(std::uint64_t seq, const LostRow& lost) {
   if (now_.rows.empty() || seq < now_.rows.begin()->first || seq > now_.rows.rbegin()->first) {
     return excuse("first or last segment of an archive");
   }
-  return (lost.has_lost_gap && excuse("lines lost from the list of gaps")) ||
-         (lost.looks_unfinished && meet_known_failure("lost refetch before a pending one")) ||
-         (lost.has_lost_note && meet_known_failure("lost refetch with its note"));
+  return lost.has_lost_gap && excuse("lines lost from the list of gaps");
 }
 
 void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {

@@ -70,7 +70,7 @@ shows guarded reconcile
 69 export
 70 record
 71 refetch
-72 repair: repair by salvage; harmful repair
+72 repair: repair by salvage; harmless repair
 73 record
 75 harm: missing file in varve-compaction.json
 76 follow
@@ -106,7 +106,7 @@ shows guarded reconcile
 110 record
 111 backup: good backup
 112 reconcile
-113 harm: overwritten sector in varve-gaps.jsonl
+113 harm: overwritten sector in varve-gaps.jsonl; kill
 114 follow
 115 record
 117 export

@@ -25,26 +25,26 @@ operator repair
 38 new column
 39 export: kill
 40 reconcile
-41 recover: repair by salvage; harmful repair
+41 recover: repair by salvage; harmless repair
 42 record
 43 record
 44 record
 45 record
 46 new column
 47 outage
-48 harm: shortened file in seg_0000000002.jss
-49 harm: shortened file in varve-record.json
+48 harm: shortened file in seg_0000000000.jss
+49 harm: shortened file in seg_0000000001.jss
 50 compact
 51 record
 52 export
 57 record
 58 reconcile
-59 backup: good backup
+59 backup: failed backup
 60 export
 69 seal
 70 follow
 71 compact
 72 follow
 73 refetch
-74 repair
+74 repair: repair by salvage; harmful repair
 finish

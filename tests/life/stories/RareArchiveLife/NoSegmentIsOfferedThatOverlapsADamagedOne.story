@@ -92,14 +92,14 @@ shows consent to unproven data
 110 follow
 111 harm: unreadable sector in varve-compaction.json
 112 record
-113 recover: consent to unproven data; repair by fill; harmful repair
+113 recover: repair by fill; harmless repair
 116 seal
-117 harm
+117 harm: unreadable sector in seg_0000000004.jss
 118 crash: power failure
-119 harm: flipped bit in varve-retention.json
+119 harm: flipped bit in varve-compaction.json
 120 compact
 121 follow
 122 record
 123 crash: kill
 124 export
-finish: repair by fill; harmless repair
+finish: repair by fill; harmful repair

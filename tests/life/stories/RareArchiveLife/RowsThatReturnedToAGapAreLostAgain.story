@@ -1,7 +1,6 @@
 life archive
 seed 204263719
 operator repair
-shows known failure: second loss in a listed gap
 5 reconcile
 6 dataset
 7 seal
@@ -53,5 +52,5 @@ shows known failure: second loss in a listed gap
 89 repair: consent to unproven data; repair by fill; harmful repair
 90 follow
 91 dataset
-92 harm: missing file in seg_0000000002.jss; ends at a known failure
-finish
+92 harm: missing file in seg_0000000002.jss
+finish: repair by salvage; harmful repair

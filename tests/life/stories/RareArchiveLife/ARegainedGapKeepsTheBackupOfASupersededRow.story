@@ -1,7 +1,6 @@
 life archive without readers
 seed 119979823
 operator repair
-shows known failure: superseded row of a regained gap
 0 record
 1 get
 2 repair

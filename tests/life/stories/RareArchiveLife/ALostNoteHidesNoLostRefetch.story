@@ -1,7 +1,6 @@
 life archive without readers
 seed 200676664
 operator repair
-shows known failure: lost refetch with its note
 2 record
 3 crash: power failure
 4 record
@@ -54,6 +53,6 @@ shows known failure: lost refetch with its note
 60 record
 61 seal
 62 seal
-72 repair: repair by fill; harmful repair
+72 repair
 73 record
 finish

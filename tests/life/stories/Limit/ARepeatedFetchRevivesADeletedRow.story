@@ -1,14 +1,13 @@
 life quiet feed
 seed 6250264
 operator repair
-shows known failure: replayed loss
+shows limit: repeated fetch
 0 server outage
+1 settle
 2 long outage
 3 settle
-4 harm: emptied file in varve-record-scope.json
 5 database outage
 6 flip a bit in a note: flipped bit in varve-record.json
-7 settle
 8 crash: kill
 9 short run
 10 lose archive: lost archive; repair

@@ -1,7 +1,6 @@
 life archive without readers
 seed 640200043
 operator repair
-shows known failure: second loss in a listed gap
 0 seal
 2 record
 4 backup: good backup
@@ -30,5 +29,5 @@ shows known failure: second loss in a listed gap
 47 backup: good backup
 48 outage
 49 backup: good backup
-50 harm: missing file in seg_0000000001.jss; ends at a known failure
-finish
+50 harm: missing file in seg_0000000001.jss
+finish: repair by fill; harmless repair

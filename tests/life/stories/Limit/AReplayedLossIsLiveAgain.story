@@ -1,7 +1,7 @@
 life feed with a lexicon
 seed 530018282
 operator repair
-shows known failure: replayed loss
+shows limit: replayed loss
 0 long outage
 1 settle
 2 server outage

@@ -1,7 +1,6 @@
 life archive without readers
 seed 204264004
 operator repair
-shows limit: two mishaps
 0 backup: good backup
 1 record
 2 crash: power failure

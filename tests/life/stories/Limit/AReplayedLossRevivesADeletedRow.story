@@ -1,7 +1,7 @@
 life feed
 seed 204263470
 operator repair
-shows known failure: replayed loss
+shows limit: replayed loss
 1 settle
 3 settle
 4 delete rows

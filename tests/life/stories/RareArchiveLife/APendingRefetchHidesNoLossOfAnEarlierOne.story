@@ -1,7 +1,6 @@
 life archive
 seed 6250590
 operator verify
-shows known failure: lost refetch before a pending one
 20 crash: power failure
 23 repair: salvage
 26 seal

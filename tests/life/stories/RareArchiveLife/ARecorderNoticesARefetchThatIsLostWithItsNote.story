@@ -1,7 +1,6 @@
 life archive without readers
 seed 640200104
 operator repair
-shows known failure: lost refetch with its note
 11 compact
 12 recover
 13 seal

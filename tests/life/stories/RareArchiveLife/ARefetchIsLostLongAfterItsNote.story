@@ -1,7 +1,6 @@
 life archive without readers
 seed 530100176
 operator repair
-shows known failure: lost refetch with its note
 2 record
 9 record
 11 harm: zeroed sector in seg_0000000000.jss

@@ -1,7 +1,6 @@
 life feed with a lexicon
 seed 530018119
 operator repair
-shows known failure: fetch beside an unnoticed loss
 0 harm: overwritten sector in varve-record-scope.json
 1 lose archive: lost archive; repair
 2 backup

@@ -215,10 +215,6 @@ class QueueLife final : public FaultyQueue {
       run = run_repair(*this, {k_store});
     }
     if (run.end == RepairRun::End::refused && !fills) {
-      if (backups().empty() && damages_.size() > 1 && has_several_epochs() &&
-          run.printed.says("the current epoch cannot be found")) {
-        end_at_known_failure("epoch in doubt");
-      }
       VARVE_RULE(repair_works, run.printed.says("backup") && !backups().empty(),
                  run.printed.text());
       note_outcome("beyond salvage");
@@ -271,11 +267,6 @@ class QueueLife final : public FaultyQueue {
            copy.size() >
                std::max<std::size_t>(own.size(), tay::k_header_bytes) + tay::k_footer_bytes &&
            std::equal(own.begin(), own.end(), copy.begin());
-  }
-
-  bool has_several_epochs() {
-    const auto epochs = disk.open_directory(std::string(k_store) + "/epochs");
-    return epochs && must((*epochs)->list()).size() > 1;
   }
 
   // A member of the report of `repair`, or of the detail of that of `salvage`.

@@ -190,15 +190,10 @@ Figures run_integers(const std::string& path, const Workload& load) {
 // Inserts each key if `fill`, and otherwise overwrites keys at random.
 template <class Map>
 Figures run_strings(const std::string& path, Workload load, bool fill, std::uint32_t first = 0) {
-  Map map(path);
+  Map map(path, load.synced && !fill ? bench::Commits::synced : bench::Commits::deferred);
   std::string key;
   std::string value;
   load.operations = fill ? load.keys : load.operations;
-  if constexpr (requires { map.sync_commits(); }) {
-    if (load.synced && !fill) {
-      map.sync_commits();
-    }
-  }
   if (load.aged && !fill) {
     // Varve builds its index at the first lookup, which belongs to the cost of opening.
     map.transact(true, [&] { map.find(text_of(0, k_key_chars, key)); });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Three durable maps behind one interface, with integers, strings or structs. In each, a
-// commit survives the death of the process, and sync() makes it survive a power failure. After
-// sync_commits(), each commit does.
+// commit survives the death of the process, and sync() makes it survive a power failure. With
+// Commits::synced, which is the default of Varve and LMDB, each commit does.
 #pragma once
 
 #include <lmdb.h>
@@ -14,6 +14,8 @@
 #include "varve/kladde_document.hpp"
 
 namespace varve::bench {
+
+enum class Commits : std::uint8_t { deferred, synced };
 
 // A value of 48 bytes.
 struct Account {
@@ -31,8 +33,8 @@ class KladdeMap {
   using File = kladde::Document<std::unordered_map<Key, Value>>;
 
  public:
-  explicit KladdeMap(const std::string& path)
-      : file_(File::open_evolving(io::posix_file_system(), path)) {
+  explicit KladdeMap(const std::string& path, Commits commits = Commits::deferred)
+      : file_(File::open_evolving(path, {}, {.defer_sync = commits == Commits::deferred})) {
     must(file_.has_value(), "open");
     map_.emplace(file_->root());
   }
@@ -47,18 +49,14 @@ class KladdeMap {
       return keep ? Result<void>() : fail(ErrorCode::invalid_argument, "", "");
     });
     must(done.has_value() == keep, "transact");
-    must(!synced_ || file_->sync().has_value(), "sync");
   }
   void put(const Key& key, const Value& value) { must(map_->put(key, value).has_value(), "put"); }
   void find(const Key& key) { must(map_->find(key).value_or(std::nullopt).has_value(), "find"); }
   void erase(const Key& key) { must(map_->erase(key).value_or(false), "erase"); }
   void sync() { must(file_->flush().has_value(), "flush"); }
 
-  void sync_commits() { synced_ = true; }
-
  private:
   Result<File> file_;
-  bool synced_ = false;
   std::optional<kladde::Ref<std::unordered_map<Key, Value>>> map_;
 };
 
@@ -68,8 +66,8 @@ class KladdeQueue {
   using File = kladde::Document<std::vector<Value>>;
 
  public:
-  explicit KladdeQueue(const std::string& path)
-      : file_(File::open_evolving(io::posix_file_system(), path).value()), queue_(file_.root()) {}
+  explicit KladdeQueue(const std::string& path, Commits = Commits::deferred)
+      : file_(File::open_evolving(path, {}, {.defer_sync = true}).value()), queue_(file_.root()) {}
   template <class Body>
   void transact(bool, Body body) {
     const auto done = file_.transact([&] {
@@ -93,7 +91,7 @@ class KladdeQueue {
 // content is written over as a ring.
 class WrittenTwice {
  public:
-  explicit WrittenTwice(const std::string& path)
+  explicit WrittenTwice(const std::string& path, Commits = Commits::deferred)
       : file_(io::posix_file_system()
                   .open_file(path, std::filesystem::exists(path) ? io::OpenMode::read_write
                                                                  : io::OpenMode::create_exclusive)
@@ -135,10 +133,11 @@ class WrittenTwice {
 template <class Key, class Value, unsigned Flags>
 class LmdbMap {
  public:
-  explicit LmdbMap(const std::string& path) {
+  explicit LmdbMap(const std::string& path, Commits commits = Commits::deferred) {
+    const unsigned sync_flag = commits == Commits::deferred ? unsigned{MDB_NOSYNC} : 0U;
     must(mdb_env_create(&environment_) == 0, "mdb_env_create");
     must(mdb_env_set_mapsize(environment_, std::size_t{1} << 30) == 0, "mdb_env_set_mapsize");
-    must(mdb_env_open(environment_, path.c_str(), MDB_NOSUBDIR | MDB_NOSYNC | Flags, 0600) == 0,
+    must(mdb_env_open(environment_, path.c_str(), MDB_NOSUBDIR | sync_flag | Flags, 0600) == 0,
          "mdb_env_open");
     transact(true, [&] {
       const unsigned flags = std::is_integral_v<Key> ? unsigned{MDB_INTEGERKEY} : 0U;
@@ -175,9 +174,6 @@ class LmdbMap {
     must(mdb_del(transaction_, table_, &name, nullptr) == 0, "mdb_del");
   }
   void sync() { must(mdb_env_sync(environment_, 1) == 0, "mdb_env_sync"); }
-  void sync_commits() {
-    must(mdb_env_set_flags(environment_, MDB_NOSYNC, 0) == 0, "mdb_env_set_flags");
-  }
 
  private:
   template <class T>
@@ -197,11 +193,14 @@ class LmdbMap {
 template <class Key, class Value>
 class SqliteMap {
  public:
-  explicit SqliteMap(const std::string& path) {
+  explicit SqliteMap(const std::string& path, Commits commits = Commits::deferred) {
     must(sqlite3_open(path.c_str(), &db_) == SQLITE_OK, "sqlite3_open");
     run("PRAGMA journal_mode=WAL; PRAGMA synchronous=OFF; PRAGMA cache_size=-1048576");
     run(std::is_integral_v<Key> ? "CREATE TABLE IF NOT EXISTS m(k INTEGER PRIMARY KEY, v)"
                                 : "CREATE TABLE IF NOT EXISTS m(k PRIMARY KEY, v) WITHOUT ROWID");
+    if (commits == Commits::synced) {
+      run("PRAGMA synchronous=FULL");
+    }
     put_ = prepare("INSERT INTO m VALUES(?,?) ON CONFLICT DO UPDATE SET v=excluded.v");
     find_ = prepare("SELECT v FROM m WHERE k=?");
     erase_ = prepare("DELETE FROM m WHERE k=?");
@@ -228,7 +227,6 @@ class SqliteMap {
   void find(const Key& key) { step(bind(find_, 1, key), SQLITE_ROW); }
   void erase(const Key& key) { step(bind(erase_, 1, key)); }
   void sync() { run("PRAGMA synchronous=FULL; PRAGMA wal_checkpoint(FULL)"); }
-  void sync_commits() { run("PRAGMA synchronous=FULL"); }
 
  private:
   void run(const char* sql) {

@@ -38,7 +38,7 @@ varve::Result<void> run(const std::vector<std::string>& words) {
       std::printf("%zu  %s\n", i + 1, all[i].c_str());
     }
   }
-  return document.close();  // from here on the change also survives a power cut
+  return document.close();
 }
 
 }  // namespace

@@ -48,6 +48,10 @@ struct StoreOptions {
   // with ErrorCode::locked: open the store again. Calls that write fail with
   // ErrorCode::invalid_argument.
   bool read_only = false;
+  // For a Document: a change returns without waiting for the disk. It then survives the death of
+  // the process at once, and a power failure only after sync(), flush(), close() or the destructor.
+  // A Store always works that way, except that its destructor does not sync.
+  bool defer_sync = false;
 };
 
 // What the header names (section 3). Ids are 0 where there is none.
@@ -103,7 +107,8 @@ struct StoreStatus {
   std::uint64_t bytes_moved = 0;    // of those, bytes that consolidation copied
   std::uint64_t damaged_pages = 0;  // that consolidation came across and left where they are
   // Where opening saved a header that does not hold and was newer than the one that governs, with
-  // its pages; empty if there was none.
+  // its pages; empty if there was none. A Document opens such a file only if a crash can explain
+  // it.
   std::string lost_header;
 };
 

@@ -57,9 +57,10 @@ class WatchedFile final : public ForwardingFile {
   Result<void> after_sync() {
     VARVE_ASSIGN(const bool at_path, inner().is_at_path());
     replaced_ = replaced_ || !at_path;
-    changed_since_sync_ = false;
+    check_before_next_change();
     return refuse_if_replaced();
   }
+  void check_before_next_change() { changed_since_sync_ = false; }
 
  private:
   Result<void> refuse_if_replaced() const {
@@ -114,6 +115,10 @@ Result<std::unique_ptr<File>> watch_for_replacement(std::unique_ptr<File> file) 
 
 Result<void> check_after_sync(File& watched) {
   return dynamic_cast<WatchedFile&>(watched).after_sync();
+}
+
+void check_before_next_change(File& watched) {
+  dynamic_cast<WatchedFile&>(watched).check_before_next_change();
 }
 
 }  // namespace varve::io

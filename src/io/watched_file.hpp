@@ -22,4 +22,7 @@ Result<std::unique_ptr<File>> watch_for_replacement(std::unique_ptr<File> file);
 // `watched` comes from watch_for_replacement().
 Result<void> check_after_sync(File& watched);
 
+// Makes the next change check the last bytes written, as the first one after a sync does.
+void check_before_next_change(File& watched);
+
 }  // namespace varve::io

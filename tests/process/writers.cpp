@@ -214,8 +214,7 @@ class OfDocument final : public AnyWriter {
       VARVE_TRY(texts_->root().put(number, text_of_record(number)));
       return texts_->root().put(k_newest, text_of_record(number));
     };
-    VARVE_TRY(texts_->transact(change));
-    return texts_->sync();
+    return texts_->transact(change);
   }
   Result<void> upkeep() override { return texts_->flush(); }
   Result<void> close() override { return texts_->close(); }

@@ -159,7 +159,7 @@ struct CopyHistory {
   Slots slots;
   std::uint64_t epoch = 0;
   RecordCount count;                        // with the journal's records
-  std::vector<std::uint32_t> transactions;  // the checksums of those in the journal
+  std::vector<std::uint32_t> transactions;  // the checksums of the journal's changes
 
   const Slot& header() const { return slots.slot[epoch % k_slot_count]; }
 };
@@ -182,7 +182,9 @@ Result<CopyHistory> read_history(const io::File& file) {
     if (!transaction) {
       return out;
     }
-    out.transactions.push_back(transaction->crc);
+    if (!transaction->records.empty()) {  // a power failure may take a sync marker alone
+      out.transactions.push_back(transaction->crc);
+    }
     out.count.records += count_records(transaction->records);
   }
 }

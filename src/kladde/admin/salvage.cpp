@@ -163,7 +163,11 @@ class Salvage {
     }
     ++journal_.transactions;
     journal_.records += records.size();
-    if (!store_ || records.empty()) {
+    if (!store_) {
+      return true;
+    }
+    if (records.empty()) {
+      VARVE_TRY(StoreCore::of(*store_).append_sync_marker());
       return true;
     }
     const RecordDecoder decoder(transaction.records);

@@ -148,7 +148,9 @@ Result<std::unique_ptr<Store>> open_document_store(
   StoreCore::Use use{.cache_pages = 512,
                      .stay_pinned = true,
                      .short_pauses = true,
-                     .end_pages_on_request = EndPages::of_this_run};
+                     .end_pages_on_request = EndPages::of_this_run,
+                     .marks_syncs = true,
+                     .refuses_lost_header = true};
   if (accept) {
     use.accept = [&](Store& store) { return accepted = accept(store); };
   }

@@ -61,7 +61,12 @@ class RepairSearch {
       if (!transaction || !decodes_(transaction->records)) {
         continue;
       }
-      VARVE_ASSIGN(const bool lost, is_lost_sector(repair, start.place, transaction->end));
+      VARVE_ASSIGN(bool lost, is_lost_sector(repair, start.place, transaction->end));
+      if (lost) {
+        VARVE_ASSIGN(const bool was_synced,
+                     reaches_sync_marker({pages_, trial.checkpoint(), max_bytes_}));
+        lost = !was_synced;
+      }
       VARVE_ASSIGN(const Outcome next, examine(trial.checkpoint(), depth + 1));
       const bool is_last = !next.intact && !next.corrupt;
       if (lost || (is_last && depth > 0)) {

@@ -281,4 +281,13 @@ Result<std::optional<JournalTransaction>> JournalWalker::next() {
   return out;
 }
 
+Result<bool> reaches_sync_marker(JournalWalker walker) {
+  for (;;) {
+    VARVE_ASSIGN(const auto transaction, walker.next());
+    if (!transaction || transaction->records.empty()) {
+      return transaction.has_value();
+    }
+  }
+}
+
 }  // namespace varve::kladde

@@ -178,6 +178,10 @@ class JournalWalker {
   std::vector<PageSum>* sums_ = nullptr;
 };
 
+// Whether the walk continues to a transaction without records. A document appends one only after a
+// sync, so no crash can have torn what was written before it (write/store_sync.cpp).
+Result<bool> reaches_sync_marker(JournalWalker walker);
+
 // The chain value of a segment before its first byte.
 std::uint32_t chain_start(std::uint64_t epoch);
 

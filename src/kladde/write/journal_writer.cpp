@@ -7,6 +7,7 @@
 #include "base/assert.hpp"
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
+#include "io/write_back.hpp"
 #include "kladde/codec/statement.hpp"
 
 namespace varve::kladde {
@@ -14,6 +15,7 @@ namespace varve::kladde {
 namespace {
 constexpr std::size_t k_max_images = 4096;  // 16 MiB
 constexpr std::size_t k_slab_pages = 256;   // at most so many in one call
+constexpr std::size_t k_early_pages = 32;   // the same with write_back_early(); divides a slab
 }  // namespace
 
 void JournalWriter::begin(std::uint64_t epoch, PageNumber first) {
@@ -22,6 +24,7 @@ void JournalWriter::begin(std::uint64_t epoch, PageNumber first) {
   chain_ = chain_start(epoch);
   position_ = 0;
   transactions_ = 0;
+  ends_with_records_ = false;
   stream_bytes_ = 0;
   for (const PageNumber page : pages_) {
     by_page_[page] = nullptr;
@@ -93,13 +96,17 @@ Result<void> JournalWriter::write_out(io::File& file, std::size_t first_image, s
   if (first_image < pages_.size()) {
     std::memset(image(pages_.size() - 1) + position_, 0, k_page_bytes - position_);
   }
+  const std::size_t max_pages = writes_back_early_ ? k_early_pages : k_slab_pages;
   for (std::size_t at = first_image; at < pages_.size();) {
     std::size_t end = at + 1;
-    while (end < pages_.size() && pages_[end] == pages_[end - 1] + 1 && end % k_slab_pages != 0) {
+    while (end < pages_.size() && pages_[end] == pages_[end - 1] + 1 && end % max_pages != 0) {
       ++end;
     }
     bytes_written_ += (end - at) * k_page_bytes;
     VARVE_TRY(file.write_at({image(at), (end - at) * k_page_bytes}, pages_[at] * k_page_bytes));
+    if (writes_back_early_ && end % k_early_pages == 0 && end < pages_.size()) {
+      io::start_write_back(file);
+    }
     at = end;
   }
   return {};
@@ -138,6 +145,7 @@ Result<void> JournalWriter::append(io::File& file, base::ByteSpan records,
   base::store_le(crc.data(), chain_);
   put(crc, false);
   ++transactions_;
+  ends_with_records_ = length != 0;
   evicted_.reserve(slabs_.size() * k_slab_pages);  // nothing may throw after the write
   VARVE_TRY(write_out(file, first_image, from));
   if (pages_.size() - first_image_ > k_max_images) {

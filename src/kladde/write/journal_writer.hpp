@@ -23,6 +23,9 @@ class JournalWriter {
   // Begins segment `epoch`, whose first page is `first`. Nothing is written before an append.
   void begin(std::uint64_t epoch, PageNumber first);
 
+  // For a caller that syncs each append: the disk then starts on a long one before it is complete.
+  void write_back_early(bool wanted) { writes_back_early_ = wanted; }
+
   // How many pages an append of `record_bytes` continues on beyond those the segment has.
   std::size_t pages_needed(std::size_t record_bytes) const;
   // Appends one transaction: all its bytes are in the file when this returns. `fresh` are the pages
@@ -33,6 +36,8 @@ class JournalWriter {
 
   std::uint64_t epoch() const { return epoch_; }
   std::uint64_t transactions() const { return transactions_; }
+  // Whether the segment has a transaction, and its last one is not empty.
+  bool ends_with_records() const { return ends_with_records_; }
   // The pages that hold the segment's bytes; empty while nothing was appended.
   std::span<const PageNumber> pages() const { return pages_; }
   PageNumber first_page() const { return first_; }
@@ -61,6 +66,8 @@ class JournalWriter {
   std::uint32_t chain_ = 0;
   std::size_t position_ = 0;
   std::uint64_t transactions_ = 0;
+  bool ends_with_records_ = false;
+  bool writes_back_early_ = false;
   std::uint64_t stream_bytes_ = 0;
   std::vector<PageNumber> pages_;
   // Images of the last pages of `pages_`: what readers and the fold want again soon.

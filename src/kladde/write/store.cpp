@@ -93,7 +93,7 @@ Result<void> Store::create(io::FileSystem& files, const std::string& path) {
   });
 }
 
-Result<StoreStatus> StoreCore::load_read_only() {
+Result<StoreStatus> StoreCore::load_read_only(const Use& use) {
   LoadRequest request = load_request_for(options);
   request.sum_journal_pages = true;
   const Policy policy = Policy::strict(path);
@@ -108,6 +108,9 @@ Result<StoreStatus> StoreCore::load_read_only() {
   state.rebind(committed);
   if (!found) {
     return std::unexpected(found.error());
+  }
+  if (use.refuses_lost_header) {
+    VARVE_TRY(refuse_lost_header(*file, *world, *found));
   }
   checked.reset(world->slots.bytes[world->slot]);
   checked.add_journal(found->sums);
@@ -160,13 +163,23 @@ void StoreCore::load(const World& world) {
       shape.header_names.push_back(page.page);
     }
   }
-  committed.for_each([&](Id id, const Allocation& allocation) {
-    ledger.add(id, allocation);
-    if (allocation.exists) {
+  const auto use_id = [&](Id id) {
+    if (id != highest_id + 1) {
       unused_ids.insert_run(std::uint64_t{highest_id} + 1, id);
-      highest_id = id;
     }
-  });
+    highest_id = id;
+  };
+  committed.for_each(
+      [&](Id id, const Allocation& allocation) {
+        ledger.add(id, allocation);
+        if (allocation.exists) {
+          use_id(id);
+        }
+      },
+      [&](Id id, PageNumber table) {
+        ledger.rest_on(table);
+        use_id(id);
+      });
   ledger.settle();
   unused_ids.insert_run(std::uint64_t{highest_id} + 1, k_max_u32 + 1);
   std::ranges::sort(shape.header_names);
@@ -252,7 +265,10 @@ Result<void> StoreCore::recover(io::FileSystem& files, const World& world, const
 }
 
 Store::Store(std::unique_ptr<StoreCore> core) : core_(std::move(core)) {}
-Store::~Store() { core_->guard.leak_if_inherited(core_); }
+Store::~Store() {
+  core_->sync_before_destruction();
+  core_->guard.leak_if_inherited(core_);
+}
 
 Result<void> StoreCore::check_alive() const {
   if (closed) {
@@ -347,7 +363,8 @@ Result<void> StoreCore::commit(const TransactionBody& body) {
     return {};
   }
   VARVE_TRY(make_room(body));
-  return append(body);
+  VARVE_TRY(append(body));
+  return syncs_each_commit() ? sync_commits() : Result<void>();
 }
 
 Result<void> Store::commit(const Transaction& transaction) {
@@ -447,16 +464,6 @@ Result<void> Store::flush() {
 
 Result<void> Store::compact() {
   return core_->change([this] { return core_->compact(); });
-}
-
-Result<void> StoreCore::sync() {
-  VARVE_TRY(poison_on_error(file->data_sync()));
-  space.header_is_durable();
-  return {};
-}
-
-Result<void> Store::sync() {
-  return core_->change([this] { return core_->sync(); });
 }
 
 Result<void> Store::close() { return core_->close(StoreCore::DeadJournal::kept); }

@@ -2,6 +2,7 @@
 // Closing a store. A flush cannot write over the journal that it folds, so its pages often lie
 // after a long run of free ones, which cutting the file's end does not reach.
 #include "io/disk_reserve.hpp"
+#include "kladde/codec/roots.hpp"
 #include "kladde/write/flush.hpp"
 
 namespace varve::kladde {

@@ -70,6 +70,9 @@ struct StoreCore {
     bool short_pauses = false;  // at the price of more flushes
     bool defer_fold = false;    // and all else that needs space, until the first change
     EndPages end_pages_on_request = EndPages::any;  // for Store::flush() and closing
+    // Syncs each commit, unless StoreOptions::defer_sync, and marks its syncs (store_sync.cpp).
+    bool marks_syncs = false;
+    bool refuses_lost_header = false;  // see refuse_lost_header()
     // Reads the loaded store, journal included, and may refuse it before a byte has changed.
     std::function<Result<void>(Store&)> accept = nullptr;
   };
@@ -104,6 +107,7 @@ struct StoreCore {
   PageCounter overwritten;    // the pages of committed allocations that the journal changes
   bool short_pauses = false;  // see Use
   EndPages end_pages_on_request = EndPages::any;  // the same
+  bool marks_syncs = false;                       // the same
   Id highest_flushed_id = 0;
   // From prepare_due_flush(); valid until the journal or the committed state changes.
   std::optional<Consolidation> chosen;
@@ -144,7 +148,7 @@ struct StoreCore {
   Result<Journal> replay(const World& world, const LoadRequest& request);
   Result<void> recover(io::FileSystem& files, const World& world, const Journal& found,
                        bool defer_fold);
-  Result<StoreStatus> load_read_only();
+  Result<StoreStatus> load_read_only(const Use& use);
 
   Result<void> check_alive() const;
   // As check_alive(), and fails for a read-only store.
@@ -180,6 +184,13 @@ struct StoreCore {
   // Pauses after about so much work (consolidation.hpp). An error ends the compaction.
   Result<void> continue_compaction(std::uint64_t max_work);
   Result<void> sync();
+  bool syncs_each_commit() const { return marks_syncs && !options.defer_sync; }
+  // As sync(), followed by a marker if the store marks its syncs.
+  Result<void> sync_commits();
+  // Does nothing unless the journal ends with a change. Every commit must be durable, or the file
+  // must be a staged one.
+  Result<void> append_sync_marker();
+  void sync_before_destruction() noexcept;
   enum class DeadJournal : std::uint8_t { kept, cut };
   // As Store::close().
   Result<void> close(DeadJournal dead_journal);

@@ -12,6 +12,7 @@
 #include "io/sync_ancestors.hpp"
 #include "io/watched_file.hpp"
 #include "kladde/read/epoch_pin.hpp"
+#include "kladde/read/lost_header.hpp"
 #include "kladde/write/store_core.hpp"
 #include "model/repair_advice.hpp"
 
@@ -21,13 +22,13 @@ namespace {
 
 constexpr unsigned k_load_attempts = 8;
 
-Result<void> load_snapshot(StoreCore& core) {
+Result<void> load_snapshot(StoreCore& core, const StoreCore::Use& use) {
   core.guard.allow_in_child();
   for (unsigned attempt = 0; attempt < k_load_attempts; ++attempt) {
     VARVE_ASSIGN(const auto before, governing_epoch(*core.file));
     core.unpin();
     const bool pinned = before && core.signals.hold(k_first_pin_signal + *before);
-    auto status = core.load_read_only();
+    auto status = core.load_read_only(use);
     VARVE_ASSIGN(const auto after, governing_epoch(*core.file));
     if (before == after ||
         (status && pinned && core.signals.held_elsewhere(k_writer_signal, k_writer_signal + 1))) {
@@ -58,6 +59,9 @@ Result<void> load_for_writing(io::FileSystem& files, Store& store, const StoreCo
   world->allocations.clear();
   world->tree.statements = LargeVector<Statement>();  // resolved: nothing reads them any more
   VARVE_ASSIGN(const Journal journal, core.replay(*world, request));
+  if (use.refuses_lost_header) {
+    VARVE_TRY(refuse_lost_header(*core.file, *world, journal));
+  }
   if (use.accept) {
     VARVE_TRY(use.accept(store));
   }
@@ -93,7 +97,9 @@ Result<std::unique_ptr<Store>> StoreCore::open(io::FileSystem& files, const std:
   core.signals = signals;
   core.short_pauses = use.short_pauses;
   core.end_pages_on_request = use.end_pages_on_request;
-  auto loaded = options.read_only ? load_snapshot(core) : load_for_writing(files, *store, use);
+  core.marks_syncs = use.marks_syncs;
+  core.journal.write_back_early(core.syncs_each_commit());
+  auto loaded = options.read_only ? load_snapshot(core, use) : load_for_writing(files, *store, use);
   if (!loaded && io::is_out_of_space(loaded.error()) && !use.defer_fold) {
     // The fold needs space, but reading does not. The failure may have poisoned the handle.
     store.reset();

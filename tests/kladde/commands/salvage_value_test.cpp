@@ -112,7 +112,7 @@ TEST_F(DocumentSalvage, OneBadBitInAnyPageLosesNothing) {
 
 TEST_F(DocumentSalvage, OneBadBitInTheJournalIsCorrectedOrReported) {
   const auto files = memory(bytes_);
-  auto document = must(Document<Club>::open(*files, k_path));
+  auto document = must(Document<Club>::open(*files, k_path, {.defer_sync = true}));
   for (const char* minute : {"first", "second", "last"}) {
     must(document.root().field(&Club::minutes).push_back(club_.minutes.emplace_back(minute)));
   }
@@ -123,6 +123,12 @@ TEST_F(DocumentSalvage, OneBadBitInTheJournalIsCorrectedOrReported) {
     EXPECT_EQ(found == club_, minute == "first");
     EXPECT_EQ(detail.find("needs_backup") != nullptr, minute == "last");
   }
+  must(document.sync());
+  base::Bytes damaged = files->get(k_path).value();
+  damaged.at(base::as_text(damaged).find("last")) ^= std::byte{1};
+  const auto [detail, found] = salvage(damaged, false);
+  EXPECT_TRUE(found == club_);
+  EXPECT_EQ(detail.find("needs_backup"), nullptr);
 }
 
 TEST_F(DocumentSalvage, NothingIsDroppedThatTheOlderWorldAndItsJournalHave) {

@@ -86,14 +86,15 @@ TEST_F(Convert, SkipsTheStalePointerOfADeadSlotAndReportsWhatNothingReaches) {
 
 TEST_F(Convert, RefusesACorruptPageOrTransactionOrHeaderButNotATornTail) {
   store(numbered_stock(100));
+  base::Bytes intact;
   {
-    auto document = must(Document<Inventory>::open(files, k_path));
+    auto document = must(Document<Inventory>::open(files, k_path, {.defer_sync = true}));
     for (const char* key : {"first in the journal", "second"}) {
       must(document.root().put(key, 1));
     }
     must(document.root().put(std::string(5000, 'x') + "last in the journal", 1));
+    intact = must(files.get(k_path));  // before a sync marks the last transaction as complete
   }
-  const base::Bytes intact = must(files.get(k_path));
   const auto damage = [&](std::size_t offset, const base::Bytes& bytes) {
     must(files.put(k_path, intact));
     must(files.rot(k_path, offset, bytes));

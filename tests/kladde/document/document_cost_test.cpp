@@ -198,7 +198,7 @@ TEST_F(DocumentCost, ARefreshKeepsTheIndexRightAcrossTwoFlushesOfASyncingWriter)
   const varve::test::ScratchDirectory directory;
   const std::string path = (directory.path() / "users").string();
   CountingFiles counted(io::posix_file_system());
-  auto writer = must(UserFile::create(io::posix_file_system(), path, users_of(300)));
+  auto writer = must(UserFile::create(path, users_of(300), {.defer_sync = true}));
   auto follower = must(UserFile::open(counted, path, {.read_only = true}));
   must(follower.refresh());
   counted.take();

@@ -93,16 +93,9 @@ void LifeBackups::note_apparent_loss(const std::string& limit) {
   }
 }
 
-void LifeBackups::note_false_loss(const std::string& failure) {
-  for (std::string& backup : all()) {
-    failure_of_.insert_or_assign(std::move(backup), failure);
-  }
-}
-
 bool LifeBackups::precedes_loss(const std::string& backup) const {
   return before_loss_.contains(backup) ||
-         (limit_of_.contains(backup) && life_.excuse(limit_of_.at(backup))) ||
-         (failure_of_.contains(backup) && life_.meet_known_failure(failure_of_.at(backup)));
+         (limit_of_.contains(backup) && life_.excuse(limit_of_.at(backup)));
 }
 
 std::optional<Damage> LifeBackups::watch(const std::string& path,

@@ -34,16 +34,13 @@ class LifeBackups {
   bool precedes_loss(const std::string& backup) const;
   // The same without counting.
   bool may_precede_loss(const std::string& backup) const {
-    return before_loss_.contains(backup) || limit_of_.contains(backup) ||
-           failure_of_.contains(backup);
+    return before_loss_.contains(backup) || limit_of_.contains(backup);
   }
 
   // The store has lost something that the present backups may have.
   void note_loss();
   // Because of this entry of limits.txt, the present backups may look as if it had.
   void note_apparent_loss(const std::string& limit);
-  // The same for an entry of known_failures.txt.
-  void note_false_loss(const std::string& failure);
   // It is a loss if a repair ruled one out, by the consequences in its JSON.
   void note_doubt(std::string_view report) {
     if (report.contains(R"("harm":"lost")") || report.contains(R"("harm":"wrong")")) {
@@ -77,10 +74,9 @@ class LifeBackups {
   const std::string store_;
   const std::uint64_t keep_last_;
   std::set<std::string> before_loss_;
-  std::map<std::string, std::string> limit_of_;    // by backup; see note_apparent_loss()
-  std::map<std::string, std::string> failure_of_;  // by backup; see note_false_loss()
-  std::set<std::string> before_repair_;            // that lost nothing
-  std::optional<io::FileIdentity> seen_damaged_;   // the store, when a backup did not verify
+  std::map<std::string, std::string> limit_of_;   // by backup; see note_apparent_loss()
+  std::set<std::string> before_repair_;           // that lost nothing
+  std::optional<io::FileIdentity> seen_damaged_;  // the store, when a backup did not verify
   // By a side file's path in the store: what it was before its damage, until that ends; and all
   // that damage has ever made of it.
   std::map<std::string, std::optional<std::string>> undamaged_;

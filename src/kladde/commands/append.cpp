@@ -33,6 +33,13 @@ Result<std::vector<WriteReport::Action>> saved_when_opened(io::FileSystem& files
       {path, "save a copy of a corrupt newer header and its pages", 0, saved.size_bytes}};
 }
 
+Result<std::unique_ptr<Store>> open_for_command(io::FileSystem& files, const std::string& path,
+                                                const StoreOptions& options) {
+  return StoreCore::open(
+      files, path, options,
+      {.cache_pages = StoreCore::k_cache_pages, .stay_pinned = false, .refuses_lost_header = true});
+}
+
 class RecordAppender final : public Appender {
  public:
   RecordAppender(std::unique_ptr<Store> store, std::vector<WriteReport::Action> opening)
@@ -159,7 +166,7 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
 Result<std::unique_ptr<Appender>> append_to_store(io::FileSystem& files, const std::string& path,
                                                   const WriteRequest& request) {
   VARVE_ASSIGN(const StoreOptions options, store_options(request));
-  VARVE_ASSIGN(auto store, Store::open(files, path, options));
+  VARVE_ASSIGN(auto store, open_for_command(files, path, options));
   StoreCore::of(*store).waits_for_followers = true;
   VARVE_ASSIGN(auto opening, saved_when_opened(files, *store));
   return std::make_unique<RecordAppender>(std::move(store), std::move(opening));
@@ -177,6 +184,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
   VARVE_TRY(check_dialect(*file, *world, options));
   State state(world->allocations, pieces_within(load.max_memory_bytes));
   VARVE_ASSIGN(const Journal journal, replay_journal(*file, *world, load, policy, state));
+  VARVE_TRY(refuse_lost_header(*file, *world, journal));
   report.detail.set("epoch", world->header.epoch)
       .set("transactions", journal.transactions)
       .set("records", journal.records);
@@ -208,7 +216,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
     report.actions.push_back(action("write header", epoch % 2 * k_page_bytes, k_page_bytes));
   }
   if (!request.dry_run) {
-    VARVE_ASSIGN(const auto store, Store::open(files, path, options));
+    VARVE_ASSIGN(const auto store, open_for_command(files, path, options));
     VARVE_ASSIGN(const auto saved, saved_when_opened(files, *store));
     report.actions.insert(report.actions.begin(), saved.begin(), saved.end());
     VARVE_TRY(store->flush());  // opening leaves that for later on a full disk
@@ -244,7 +252,7 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
     return report;
   }
   file.reset();
-  VARVE_ASSIGN(const auto store, Store::open(files, path, options));
+  VARVE_ASSIGN(const auto store, open_for_command(files, path, options));
   VARVE_ASSIGN(report.actions, saved_when_opened(files, *store));
   VARVE_TRY(store->compact());
   const StoreStatus status = store->status();

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "kladde/read/journal_tail.hpp"
 
+#include <utility>
+
 #include "kladde/codec/roots.hpp"
 
 namespace varve::kladde {
 
 JournalTail::JournalTail(const World& world, const Journal& journal)
     : slot_(world.slots.slot[world.slot]),
+      had_both_headers_(world.slots.slot[1 - world.slot].valid()),
       position_{journal.stop_place, journal.stop_chain},
       count_(decode_record_count(slot_, world.slots.bytes[world.slot])) {
   count_.records += journal.records;
@@ -33,6 +36,11 @@ Result<bool> JournalTail::advance(const io::File& file, LoadRequest request,
   const std::array slots{decode_slot(0, page(0)), decode_slot(1, page(1))};
   const auto governing = governing_slot(slots[0], slots[1]);
   if (!governing) {
+    return false;
+  }
+  // The header that has become invalid may be newer than ours.
+  const bool has_both_headers = slots[1 - *governing].valid();
+  if (std::exchange(had_both_headers_, has_both_headers) && !has_both_headers) {
     return false;
   }
   // A writer that damage has set back can reach our count again, with other records.

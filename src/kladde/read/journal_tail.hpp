@@ -24,6 +24,7 @@ class JournalTail {
   Result<bool> is_in(const io::File& file) const;
 
   Slot slot_;  // whose journal is being read
+  bool had_both_headers_ = false;
   Checkpoint position_;
   RecordCount count_;  // up to that position
 };

@@ -13,6 +13,7 @@
 #include "kladde/codec/codec.hpp"
 #include "kladde/codec/record_count.hpp"
 #include "kladde/codec/roots.hpp"
+#include "kladde/read/reach.hpp"
 #include "model/lost_header_file.hpp"
 #include "model/lost_records.hpp"
 
@@ -65,6 +66,14 @@ struct LostHeader {
   }
   // Zeroed, overwritten or cut off. A torn write leaves the magic of the old header or the new one.
   bool is_wiped() const { return !mended && (!as_it_stands.has_magic || is_blank()); }
+  // Whether the header fits in one sector, which a crash cannot tear.
+  bool is_one_sector() const {
+    constexpr std::size_t k_atomic_bytes = 512;
+    const std::size_t content_bytes = base::u16le((mended ? mended->page : bytes).data() +
+                                                  k_header_bytes + k_content_size_offset);
+    return content_bytes != 0 &&
+           k_slot_content_offset + content_bytes + k_page_crc_bytes <= k_atomic_bytes;
+  }
   bool is_blank() const {
     return std::ranges::all_of(bytes, [](std::byte b) { return b == std::byte{0}; });
   }
@@ -111,26 +120,41 @@ Result<PageNumber> find_lost_journal(const LostHeader& lost, PageReader& pages, 
   return 0;
 }
 
-// Whether the count in the lost header has survived, and exceeds what the file still shows. No
-// crash explains that, because a flush syncs the journal before it writes the header.
-Result<bool> counts_more_records(const LostHeader& lost, PageReader& pages, const World& world) {
+// How the count in the lost header compares with the records that the file still shows. No crash
+// explains `more`, because a flush syncs the journal before it writes the header.
+enum class LostCount : std::uint8_t { unknown, covered, more };
+
+Result<LostCount> compare_lost_count(const LostHeader& lost, PageReader& pages,
+                                     const World& world) {
   RecordCount shown =
       decode_record_count(world.slots.slot[world.slot], world.slots.bytes[world.slot]);
   const RecordCount folded = lost.mended ? decode_record_count(lost.mended->slot, lost.mended->page)
                                          : decode_record_count(lost.as_it_stands, lost.bytes);
   if (lost.epoch() != world.header.epoch + 1 || folded.since_epoch != shown.since_epoch) {
-    return false;
+    return LostCount::unknown;
   }
   JournalWalker walker(pages, world.header.epoch + 1, world.header.journal_pointer,
                        k_most_transaction_bytes);
   while (shown.records < folded.records) {
     VARVE_ASSIGN(const auto transaction, walker.next());
     if (!transaction) {
-      return true;
+      return LostCount::more;
     }
     shown.records += count_records(transaction->records);
   }
-  return false;
+  return LostCount::covered;
+}
+
+bool is_document(const World& world) { return !world.has_spans && is_typed(world.header); }
+
+// Whether a crash during a flush can leave the slot as it is.
+bool may_be_torn(const LostHeader& lost, const World& world) {
+  if (lost.is_wiped()) {
+    return world.header.epoch == 0;
+  }
+  // A tear seldom differs in just one byte. Varve's files have other evidence, so that even such a
+  // tear can open, but those of other writers have neither counts nor sync markers.
+  return !lost.is_one_sector() && (!lost.mended || is_counted(world.slots, world.slot));
 }
 
 struct Hiding {
@@ -142,7 +166,45 @@ struct Hiding {
   };
   Kind kind = nothing;
   PageNumber journal = 0;  // see find_lost_journal()
+  bool is_damage = false;  // changes may be missing, and no crash explains that
 };
+
+// What the file shows of a newer header that is invalid.
+struct LostHeaderTraces {
+  PageNumber behind = 0;    // see find_lost_journal()
+  bool was_synced = false;  // that journal has a sync marker
+  LostCount count = LostCount::unknown;
+  bool is_fold_gone = false;  // the journal that its flush folded is missing or incomplete
+};
+
+Result<Hiding::Kind> classify_hiding(const LostHeader& lost, const LostHeaderTraces& traces,
+                                     PageReader& pages, const World& world,
+                                     const Journal& journal) {
+  const auto& [behind, was_synced, count, is_fold_gone] = traces;
+  if (lost.is_wiped() && world.header.epoch != 0 && count != LostCount::more) {
+    VARVE_ASSIGN(const PageSet flushed, flushed_pages(pages, world, journal));
+    if (behind != 0 || (is_fold_gone && !flushed.empty())) {
+      return Hiding::certainly;
+    }
+    if (lost.is_blank()) {
+      return is_fold_gone || !flushed.empty() ? Hiding::perhaps : Hiding::nothing;
+    }
+  }
+  // A torn write leaves whole sectors of the old header, which seldom differ in just one byte.
+  if (count == LostCount::more || was_synced || (lost.mended && behind != 0)) {
+    return Hiding::probably;
+  }
+  // The epoch is believed last: it may be what was hurt. A journal that lost its end, as closing a
+  // store cuts it off, and roots, which no journal holds, were there in the newer header alone.
+  bool perhaps =
+      lost.epoch() + 1 != world.header.epoch && (is_fold_gone || !lost.has_roots_of(world.header));
+  if (lost.is_blank()) {
+    VARVE_ASSIGN(const PageSet flushed,
+                 is_fold_gone ? flushed_pages(pages, world, journal) : PageSet());
+    perhaps = !flushed.empty();
+  }
+  return behind != 0 || perhaps ? Hiding::perhaps : Hiding::nothing;
+}
 
 // See may_hide_newer_state().
 Result<Hiding> find_hiding(const io::File& file, const World& world, const Journal& journal) {
@@ -163,32 +225,25 @@ Result<Hiding> find_hiding(const io::File& file, const World& world, const Journ
     }
   }
   PageReader pages(file, world.page_count);
-  VARVE_ASSIGN(const PageNumber behind, find_lost_journal(lost, pages, world, journal));
-  VARVE_ASSIGN(const bool counts_more, counts_more_records(lost, pages, world));
-  // A torn write leaves whole sectors of the old header, which seldom differ in just one byte.
-  if (counts_more || (lost.mended && behind != 0)) {
-    return Hiding{Hiding::probably, behind};
+  LostHeaderTraces traces;
+  VARVE_ASSIGN(traces.behind, find_lost_journal(lost, pages, world, journal));
+  VARVE_ASSIGN(traces.count, compare_lost_count(lost, pages, world));
+  traces.is_fold_gone = journal.transactions == 0 || journal.went_on;
+  if (is_document(world)) {
+    VARVE_ASSIGN(traces.was_synced,
+                 reaches_sync_marker(journal_after_next(pages, world, traces.behind)));
+    // Varve's writer leaves zeros after a complete journal.
+    traces.is_fold_gone = traces.is_fold_gone || !journal.tail_is_zero;
   }
-  const bool is_fold_gone = journal.transactions == 0 || journal.went_on;
-  if (lost.is_wiped() && !is_first) {
-    VARVE_ASSIGN(const PageSet flushed, flushed_pages(pages, world, journal));
-    if (behind != 0 || (is_fold_gone && !flushed.empty())) {
-      return Hiding{Hiding::certainly, behind};
-    }
-    if (lost.is_blank()) {
-      return Hiding{is_fold_gone || !flushed.empty() ? Hiding::perhaps : Hiding::nothing};
-    }
+  VARVE_ASSIGN(const Hiding::Kind kind, classify_hiding(lost, traces, pages, world, journal));
+  if (kind == Hiding::nothing || !is_document(world)) {
+    return Hiding{kind, traces.behind, kind == Hiding::certainly};
   }
-  // The epoch is believed last: it may be what was hurt. A journal that lost its end, as closing a
-  // store cuts it off, and roots, which no journal holds, were there in the newer header alone.
-  bool perhaps =
-      lost.epoch() + 1 != world.header.epoch && (is_fold_gone || !lost.has_roots_of(world.header));
-  if (lost.is_blank()) {
-    VARVE_ASSIGN(const PageSet flushed,
-                 is_fold_gone ? flushed_pages(pages, world, journal) : PageSet());
-    perhaps = !flushed.empty();
-  }
-  return Hiding{behind != 0 || perhaps ? Hiding::perhaps : Hiding::nothing, behind};
+  const bool may_lack_changes =
+      traces.behind != 0 || (traces.is_fold_gone && traces.count == LostCount::unknown);
+  return Hiding{kind, traces.behind,
+                traces.count == LostCount::more || traces.was_synced ||
+                    (may_lack_changes && !may_be_torn(lost, world))};
 }
 
 Result<void> copy_page(PageReader& pages, std::uint64_t page, io::File& to) {
@@ -269,16 +324,33 @@ Result<bool> note_hidden_state(const io::File& file, const World& world, const J
   if (hiding.kind != Hiding::perhaps) {
     finding.kind = model::k_lost_records_kind;
   }
-  if (hiding.kind == Hiding::certainly) {
+  if (hiding.is_damage) {
     finding.severity = Severity::error;
     finding.verdict = Verdict::damaged;
     finding.length = k_page_bytes;
+  }
+  if (hiding.is_damage && hiding.kind != Hiding::perhaps) {
     finding.message = "the newer header, in slot " + std::to_string(other) +
                       ", is lost, so the file shows an older state without the latest changes; "
                       "`varve repair` shows what can be recovered";
   }
   findings.add(std::move(finding));
   return true;
+}
+
+Result<void> refuse_lost_header(const io::File& file, const World& world, const Journal& journal) {
+  if (!is_document(world)) {
+    return {};
+  }
+  VARVE_ASSIGN(const Hiding hiding, find_hiding(file, world, journal));
+  if (!hiding.is_damage) {
+    return {};
+  }
+  const unsigned other = 1 - world.slot;
+  return Policy::strict(file.path())
+      .complain(page_finding(other, "header", {word::other_slot, 0, {}, {}},
+                             "the header in slot " + std::to_string(other) +
+                                 " is corrupt, and without it the latest changes may be missing"));
 }
 
 Result<std::optional<HiddenState>> find_hidden_state(const io::File& file, const World& world,

@@ -19,10 +19,13 @@ namespace varve::kladde {
 // of zeros tells nothing, so the file is searched for the pages and the journal of a later epoch.
 Result<bool> may_hide_newer_state(const io::File& file, const World& world, const Journal& journal);
 
-// Reports it, if so: as damage if the slot is wiped and the loss certain, otherwise as a warning.
-// True if it did.
+// Reports it, if so, and returns whether it did. It is damage if the slot is wiped and the loss
+// certain, and in a document whenever no crash explains it. Otherwise it is a warning.
 Result<bool> note_hidden_state(const io::File& file, const World& world, const Journal& journal,
                                FindingSink& findings);
+
+// Fails with ErrorCode::damaged if the file is a document, and that finding would be damage.
+Result<void> refuse_lost_header(const io::File& file, const World& world, const Journal& journal);
 
 // The records of a transaction, up to the first that does not decode.
 std::uint64_t count_records(base::ByteSpan transaction);

@@ -64,6 +64,7 @@ struct World {
   PageSet data_pages;              // the same
   PageSet bad_pages;               // of those, the ones that failed a check
   std::uint64_t bytes_checked = 0;
+  bool has_spans = false;  // stands for a file of the span revision, and has no table
 
   bool uses(PageNumber page) const {
     return page < k_slot_count || tree.page_set.contains(page) || data_pages.contains(page);

@@ -47,6 +47,7 @@ Result<bool> note_hidden_span_state(const io::File& file, SpanWorld& spans) {
   world.slots = spans.slots;
   world.slot = spans.slot;
   world.header = spans.header();
+  world.has_spans = true;
   Journal journal;
   journal.transactions = spans.transactions;
   journal.went_on = spans.torn_at.has_value();

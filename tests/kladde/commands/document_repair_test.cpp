@@ -77,7 +77,7 @@ class DocumentRepair : public ::testing::Test {
   FindingList findings;
 };
 
-TEST_F(DocumentRepair, ALostNewerHeaderIsToldAndItsPagesAreSaved) {
+TEST_F(DocumentRepair, ALostNewerHeaderIsDamage) {
   add_in_two_runs();
   const base::Bytes intact = must(files.get("/d"));
   const std::uint64_t slot = world().slot * k_page_bytes;
@@ -86,17 +86,25 @@ TEST_F(DocumentRepair, ALostNewerHeaderIsToldAndItsPagesAreSaved) {
     SCOPED_TRACE(bytes);
     must(files.put("/d", intact));
     zero(slot + offset, bytes);
-    ASSERT_LT(entries("/d"), 350U);
-    EXPECT_EQ(verify().verdict, offset == 0 ? Verdict::damaged : Verdict::clean);
+    EXPECT_EQ(Stock::open(files, "/d").error().reason, word::other_slot);
+    EXPECT_EQ(verify().verdict, Verdict::damaged);
     EXPECT_EQ(verify().unknown_records, 1U);
     EXPECT_TRUE(std::ranges::any_of(findings.findings(), model::shows_lost_records));
     const SalvageReport report = salvage().report;
     EXPECT_TRUE(report.absent_unknown);
     EXPECT_GT(report.set_aside.bytes, 5000U);
     EXPECT_TRUE(counts(model::consequences_in(report.detail)).contains("changes_undone"));
-    const std::string saved = must(must(Stock::open(files, "/d")).status()).lost_header;
+    const std::string saved = must(Store::open(files, "/d"))->status().lost_header;
     EXPECT_TRUE(base::as_text(must(files.get(saved))).contains(value_of(349)));
   }
+  // The flush of a short value leaves no page that would show which header was the newer one.
+  must(files.put("/d", intact));
+  must(add(0, 0).root().put("one", "more"));
+  const PageNumber journal = world().header.journal_pointer;
+  must(add(0, 0).close());
+  zero(journal * k_page_bytes);
+  zero(world().slot * k_page_bytes);
+  EXPECT_EQ(verify().verdict, Verdict::damaged);
 }
 
 TEST_F(DocumentRepair, TheJournalOfAZeroedHeaderIsFound) {
@@ -151,13 +159,28 @@ TEST_F(DocumentRepair, AZeroedOlderHeaderIsNoDamage) {
   EXPECT_EQ(must(add(0, 0).status()).lost_header, "");
 }
 
+TEST_F(DocumentRepair, ABackupWithAnInvalidHeaderNeedsOneRepair) {
+  must(add(0, 300).close());
+  add(300, 301);
+  zero((1 - world().slot) * k_page_bytes);
+  must(kladde().backup(files, "/d", "/b", {}));
+  must(files.put("/d", base::Bytes()));
+  RepairRequest request{.backups = "/b", .consent = {.harm = true, .discard_newer = true}};
+  request.files = &files;
+  EXPECT_EQ(must(repair("/d", request)).method, RepairMethod::restore);
+  EXPECT_EQ(entries("/d"), 301U);
+  EXPECT_TRUE(world().slots.slot[1 - world().slot].valid());
+}
+
 TEST_F(DocumentRepair, EachZeroedHeaderGetsAFileOfItsOwn) {
   std::set<std::string> saved;
   for (int round = 0; round < 2; ++round) {
     must(add(0, 1).close());
     must(add(1 + 300 * round, 300 + 300 * round).close());
     zero(world().slot * k_page_bytes);
-    saved.insert(must(add(0, 0).status()).lost_header);
+    const auto store = must(Store::open(files, "/d"));
+    saved.insert(store->status().lost_header);
+    must(store->close());
   }
   EXPECT_EQ(saved.size(), 2U);
 }
@@ -185,7 +208,6 @@ TEST_F(DocumentRepair, NeitherHeaderOfARepairedOrPurgedFileIsNeeded) {
   add_in_two_runs();
   zero(page_with(150));
   salvage({{"drop-damaged", "1"}}, "/new");
-  const std::size_t kept = entries("/new");
   for (const bool purged : {false, true}) {
     if (purged) {
       must(must(Stock::open(files, "/new")).purge());
@@ -193,7 +215,8 @@ TEST_F(DocumentRepair, NeitherHeaderOfARepairedOrPurgedFileIsNeeded) {
     for (const unsigned slot : {0, 1}) {
       must(files.put("/d", must(files.get("/new"))));
       zero(slot * k_page_bytes);
-      EXPECT_EQ(entries("/d"), kept);
+      EXPECT_EQ(must(open_strictly(files, "/d")).recovered,
+                must(open_strictly(files, "/new")).recovered);
     }
   }
 }
@@ -392,13 +415,15 @@ TEST_F(DocumentRepair, OnAFullDiskALostHeaderIsSavedBeforeTheFirstChange) {
   zero(world().slot * k_page_bytes);
   const base::Bytes damaged = must(files.get("/d"));
   files.limit_space(0);
-  must(add(0, 0).close());
-  Stock stock = add(0, 0);
-  const std::string saved = must(stock.status()).lost_header;
-  EXPECT_TRUE(io::is_out_of_space(stock.root().put("one", "more").error()));
+  must(must(Store::open(files, "/d"))->close());
+  const auto store = must(Store::open(files, "/d"));
+  const std::string saved = store->status().lost_header;
+  Transaction change;
+  change.resize(must(store->fresh_id()), 8);
+  EXPECT_TRUE(io::is_out_of_space(store->commit(change).error()));
   EXPECT_EQ(must(files.get("/d")), damaged);
   files.limit_space(std::nullopt);
-  must(stock.root().put("one", "more"));
+  must(store->commit(change));
   EXPECT_TRUE(base::as_text(must(files.get(saved))).contains(value_of(349)));
 }
 

@@ -87,6 +87,14 @@ class DocumentFile : public ::testing::Test {
   }
   bool has_earlier() { return files_.identity_of(k_earlier).has_value(); }
   std::uint64_t file_bytes() { return must(files_.identity_of(k_path)).size_bytes; }
+  void expect_either_header_to_suffice(Dialect dialect) {
+    const Contents intact = must(open_strictly(files_, k_path, dialect)).recovered;
+    for (const std::size_t slot : {0U, 1U}) {
+      base::Bytes bytes = must(files_.get(k_path));
+      std::fill_n(&bytes[slot * k_page_bytes], 512, std::byte{0});
+      EXPECT_EQ(must(open_strictly(*memory(bytes), k_path, dialect)).recovered, intact);
+    }
+  }
   // As cp does, which gives the target a new time.
   void copy(const std::string& from, const std::string& to) {
     must(files_.put(to, must(files_.get(from))));
@@ -102,12 +110,8 @@ TEST_F(DocumentFile, ANewFileIsAsLargeAsItsValueAndCanLoseEitherHeader) {
     const StoreOptions options{.dialect = dialect};
     must(must(Document<Notes>::create(files_, k_path, notes, options)).close());
     EXPECT_LT(file_bytes(), 400 * k_note_bytes * 116 / 100);
-    for (const std::size_t slot : {0U, 1U}) {
-      base::Bytes bytes = must(files_.get(k_path));
-      std::fill_n(&bytes[slot * k_page_bytes], 512, std::byte{0});
-      const auto damaged = memory(bytes);
-      EXPECT_EQ(must(must(Document<Notes>::open(*damaged, k_path, options)).root().get()), notes);
-    }
+    EXPECT_EQ(must(must(Document<Notes>::open(files_, k_path, options)).root().get()), notes);
+    expect_either_header_to_suffice(dialect);
   }
 }
 
@@ -135,12 +139,8 @@ TEST_F(DocumentFile, ClosingCutsTheDeadJournalOff) {
     EXPECT_GT(file_bytes(), 400'000U);
     must(document.close());
     EXPECT_LT(file_bytes(), 70'000U);
-    for (const std::size_t slot : {0U, 1U}) {
-      base::Bytes bytes = must(files_.get(k_path));
-      std::fill_n(&bytes[slot * k_page_bytes], 512, std::byte{0});
-      const auto damaged = memory(bytes);
-      EXPECT_EQ(must(must(Document<Notes>::open(*damaged, k_path)).root().get()), notes_of(12, 39));
-    }
+    EXPECT_EQ(must(must(Document<Notes>::open(files_, k_path)).root().get()), notes_of(12, 39));
+    expect_either_header_to_suffice(Dialect::a);
   }
 }
 
@@ -275,6 +275,23 @@ TEST_F(DocumentFile, AnEarlierFileThatIsWrittenToStays) {
     purge<Third>();
     EXPECT_EQ(must(notes_in<First>(files_, k_earlier)), Notes{"work"});
   }
+}
+
+TEST_F(DocumentFile, WithoutHardLinksTheEarlierFileIsACopy) {
+  io::SimulatedFileSystem files({.mount = io::Mount::fuse});
+  must(must(Document<First>::create(files, k_path, {notes_of(1200)})).close());
+  const base::Bytes before = must(files.get(k_path));
+  must(Document<Second>::open_evolving(files, k_path));
+  EXPECT_EQ(must(files.get(k_earlier)), before);
+  must(files.put(std::string(k_earlier) + ".tmp", before));  // as a killed conversion leaves it
+  must(must(Document<Second>::open(files, k_path)).purge());
+  EXPECT_EQ(files.paths().size(), 1U);
+  EXPECT_EQ(warnings(), 0);
+  files.limit_space(before.size() * 3 / 2);  // for the converted file alone
+  EXPECT_EQ(must(must(Document<Third>::open_evolving(files, k_path)).root().get()).notes,
+            notes_of(1200));
+  EXPECT_EQ(files.paths().size(), 1U);
+  EXPECT_EQ(warnings(), 1);
 }
 
 TEST_F(DocumentFile, KeepingTheEarlierFileSurvivesEveryCrashAndFailingCall) {

@@ -4,11 +4,14 @@
 // layout, because a story's damage hits a random offset.
 #pragma once
 
+#include <new>
+
 #include "base/endian.hpp"
 #include "io/forwarding.hpp"
 #include "io/publish.hpp"
 #include "kladde/document/heap.hpp"
 #include "kladde/write/store_core.hpp"
+#include "tests/sim/simulated.hpp"
 
 namespace varve::test::earlier_writer {
 
@@ -72,6 +75,44 @@ Result<void> create(io::FileSystem& files, const std::string& path) {
   std::vector<Extent> extents;
   VARVE_TRY(journal.append(staged.file(), body.bytes, {}, extents));
   return staged.publish(split.name, io::Replace::no_under_lock);
+}
+
+// Opens a document whose newer header may be lost, which Document::open() refuses.
+template <class T>
+Result<Document<T>> open_older_state(io::FileSystem& files, const std::string& path,
+                                     const StoreOptions& options) {
+  using kladde::detail::HeapPointer;
+  VARVE_TRY(kladde::detail::root_type_in(files, path));
+  VARVE_ASSIGN(auto store, StoreCore::open(files, path, options,
+                                           {.cache_pages = 512,
+                                            .stay_pinned = true,
+                                            .short_pauses = true,
+                                            .end_pages_on_request = EndPages::of_this_run}));
+  HeapPointer heap(
+      new kladde::detail::Heap(files, path, Document<T>::types(), options, std::move(store)));
+  VARVE_TRY(heap->load({}));
+  // No public call makes a document of a heap, so another document gets this one.
+  io::SimulatedFileSystem scratch;
+  VARVE_ASSIGN(auto document, Document<T>::create(scratch, "/scratch"));
+  static_assert(sizeof document == sizeof heap);
+  *std::launder(reinterpret_cast<HeapPointer*>(&document)) = std::move(heap);
+  return document;
+}
+
+// As up to 0.9: it writes no sync marker, and continues from the older header if the newer one is
+// lost. `options` must defer syncs.
+template <class T>
+Result<Document<T>> open(io::FileSystem& files, const std::string& path,
+                         const StoreOptions& options) {
+  auto document = Document<T>::open(files, path, options);
+  if (!document && document.error().reason == word::other_slot) {
+    return open_older_state<T>(files, path, options);
+  }
+  if (document) {
+    VARVE_ASSIGN(Store * store, location_of(document->root()).heap->idle_store());
+    StoreCore::of(*store).marks_syncs = false;
+  }
+  return document;
 }
 
 template <class M>
@@ -141,7 +182,7 @@ Result<void> purge(FilesWithoutDirectorySyncs& files, Document<T>& document, con
     VARVE_TRY(copy_and_compact(files, split.parent + "/" + staged.name(), heap, *old, options));
     VARVE_TRY(staged.publish(split.name, io::Replace::yes));
   }
-  VARVE_ASSIGN(document, Document<T>::open(files, path, options));
+  VARVE_ASSIGN(document, open<T>(files, path, options));
   return {};
 }
 

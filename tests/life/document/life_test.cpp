@@ -81,7 +81,7 @@ class DocumentLife final : public DocumentUsers {
     VARVE_RULE(model, verified.exit_code <= 1 || is_damaged() || !disk.identity_of(path),
                "an intact document is called damaged: " + verified.text());
     const auto value = value_at(path);
-    VARVE_RULE(loss_is_told, value || is_told,
+    VARVE_RULE(loss_is_told, value || verified.exit_code != 0,
                "verify accepts a document that does not open: " + value.error().text());
     if (value && !is_among(*value, possible_)) {
       VARVE_RULE(one_meaning, is_among(*value, past_), "the file has a value that never was");
@@ -103,11 +103,7 @@ class DocumentLife final : public DocumentUsers {
     }
     for (const Printed::Command& command : commands) {
       const Printed read = varve(command);
-      const bool warns = read.exit_code != 0 || read.says("other-slot-invalid");
-      if (!warns) {
-        end_if_old_journal_is_short(epoch_at(path));
-      }
-      VARVE_RULE(loss_is_told, warns,
+      VARVE_RULE(loss_is_told, read.exit_code != 0 || read.says("other-slot-invalid"),
                  "a command shows an older value without a word: " + read.text());
     }
   }
@@ -196,11 +192,10 @@ class DocumentLife final : public DocumentUsers {
       }
       if ((journal_hit_ || writer_) && !is_among(must(value_at(copy)), possible_)) {
         // The writer may still have those changes, and flush them.
-        if (journal_hit_) {
-          nightly_->note_apparent_loss("damage that ends without a repair");
-        } else {
-          nightly_->note_false_loss("flush after a lost header");
-        }
+        nightly_->note_apparent_loss("damage that ends without a repair");
+      }
+      if (is_damaged()) {
+        nightly_->note_rewrite();  // the writer may have covered what an earlier backup found
       }
       is_replaced_ = is_purged_ = false;
       backups_[listed.front().name] = must(value_at(copy)).payloads();
@@ -382,9 +377,6 @@ class DocumentLife final : public DocumentUsers {
     }
     disk.settle();
     set_situation("damage", false);
-    if (std::ranges::count(damages_, DamageKind::unreadable_sector, &Damage::kind) != 0) {
-      bad_sector_epoch_ = epoch_at(k_shop);
-    }
     damages_.clear();
     touched_.clear();
     hidden_.clear();

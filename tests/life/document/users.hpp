@@ -52,11 +52,13 @@ class DocumentUsers : public ProductLife {
   DocumentUsers(std::uint64_t seed, ShopWriter writer)
       : ProductLife(seed),
         is_earlier_(writer == ShopWriter::earlier),
+        opens_as_earlier_(is_earlier_ || seed % 5 == 1),
         repeats_values_(seed % 4 == 0) {
     options_.journal_budget_pages = one_of(std::array{1U, 3U, 64U});
     options_.inline_bytes = one_of(std::array{0U, 64U, 64U});
     options_.punch_holes = one_in(4);
     options_.threads = 1;
+    options_.defer_sync = opens_as_earlier_ || seed % 3 == 0;
     keep_last_ = 1 + below(3);
     nightly_.emplace(*this, "kladde", k_shop, keep_last_);
   }
@@ -75,12 +77,6 @@ class DocumentUsers : public ProductLife {
   bool excuse_journal_loss(const Shop& value) {
     return journal_hit_ && is_among(value, since_flush_) && excuse("damaged journal");
   }
-  // For an older value of this epoch, which is shown without a warning.
-  void end_if_old_journal_is_short(std::uint64_t epoch) {
-    if (bad_sector_epoch_ == epoch + 1) {
-      end_at_known_failure("bad sector in an old journal");
-    }
-  }
   // Whether a power failure has taken the changes that led from one value to the other.
   bool was_undone(const Shop& later, const Shop& earlier) const {
     return std::ranges::any_of(unsynced_, [&](const std::vector<Shop>& values) {
@@ -96,6 +92,9 @@ class DocumentUsers : public ProductLife {
 
   // The file has no version, because storing one would move the bytes that a kept story damages.
   Result<ShopDocument> open_shop(bool exists) {
+    if (!is_earlier_ && exists && opens_as_earlier_) {
+      return earlier_writer::open<Shop>(disk, k_shop, options_);
+    }
     if (!is_earlier_) {
       return exists ? ShopDocument::open(disk, k_shop, options_)
                     : ShopDocument::create(disk, k_shop, {}, options_);
@@ -103,7 +102,7 @@ class DocumentUsers : public ProductLife {
     if (!exists) {
       VARVE_TRY(earlier_writer::create<Shop>(disk, k_shop));
     }
-    return ShopDocument::open(earlier_files_, k_shop, options_);
+    return earlier_writer::open<Shop>(earlier_files_, k_shop, options_);
   }
 
   void open_writer() {
@@ -111,7 +110,6 @@ class DocumentUsers : public ProductLife {
       return;
     }
     const bool existed = disk.identity_of(k_shop).has_value();
-    const std::uint64_t epoch = epoch_at(k_shop);
     const bool lacks_journal = is_damaged() && lacks_journal_of_backup();
     auto opened = open_shop(existed);
     if (is_damaged() && !is_replaced_ && has_repeated_a_flush()) {
@@ -139,9 +137,6 @@ class DocumentUsers : public ProductLife {
       VARVE_RULE(one_meaning, is_among(value, past_), "the writer has a value that never was");
       const bool is_told =
           !must(writer_->status()).lost_header.empty() || excuse_journal_loss(value);
-      if (!is_told) {
-        end_if_old_journal_is_short(epoch);
-      }
       VARVE_RULE(loss_is_told, is_told, "the writer went back to an older value without a word");
       note_outcome("went back");
       hidden_ = possible_;
@@ -227,6 +222,9 @@ class DocumentUsers : public ProductLife {
     past_.push_back(next);
     since_flush_.push_back(next);
     possible_.push_back(next);
+    if (done && !options_.defer_sync) {
+      undurable_.clear();
+    }
     undurable_.push_back(std::move(next));
     blur(unless_overtaken_);
   }
@@ -453,6 +451,7 @@ class DocumentUsers : public ProductLife {
   }
 
   const bool is_earlier_;
+  const bool opens_as_earlier_;  // a program of 0.9 may still meet the file
   earlier_writer::FilesWithoutDirectorySyncs earlier_files_{disk};
   const bool repeats_values_;
   kladde::StoreOptions options_;
@@ -481,7 +480,6 @@ class DocumentUsers : public ProductLife {
 
   std::vector<Shop> before_flush_;  // what since_flush_ was before the last flush
   std::uint64_t flushed_epoch_ = 0;
-  std::uint64_t bad_sector_epoch_ = 0;  // of the document after the last repair of such a sector
 
   bool journal_hit_ = false;
   bool is_replaced_ = false;  // since the last verified backup

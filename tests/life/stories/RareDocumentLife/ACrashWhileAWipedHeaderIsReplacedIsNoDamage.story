@@ -55,7 +55,7 @@ shows power failure
 53 close
 55 harm: flipped bit in shop
 56 compact
-57 backup
+57 backup: backup verified
 58 change
 59 flush
 60 flush
@@ -63,7 +63,7 @@ shows power failure
 62 change
 63 harm: zeroed sector in shop
 64 harm: zeroed sector in shop
-66 repair: salvaged; filled
+66 repair: restored
 67 harm: flipped bit in shop
 69 harm: zeroed sector in shop
 70 disk

@@ -113,7 +113,7 @@ shows salvaged what the writer had passed over
 118 harm: zeroed sector in shop
 119 disk
 120 close
-122 backup: backup held
+122 backup
 123 repair: salvaged
 124 transaction
 125 disk

@@ -1,7 +1,6 @@
 life saved-document
 seed 186728937
 operator verify
-shows known failure: flush after a lost header
 19 change: created
 23 change
 24 change
@@ -10,7 +9,7 @@ shows known failure: flush after a lost header
 36 transaction
 38 backup: backup verified
 39 harm: overwritten sector in shop
-40 backup: backup held
+40 backup
 43 repair: salvaged; filled
 62 backup: backup verified
 finish

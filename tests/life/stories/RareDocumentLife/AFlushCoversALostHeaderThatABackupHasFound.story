@@ -70,16 +70,16 @@ shows purge during damage
 70 backup: backup verified
 71 harm: overwritten sector in shop
 72 refresh
-73 backup: backup verified
+73 backup
 74 disk
 75 transaction
 76 flush
 77 change
-78 backup: backup verified
+78 backup: backup held
 79 change
-80 repair: repair by salvage; harmful repair
+80 repair: repair by fill; harmless repair
 82 transaction
-83 backup: backup held
+83 backup: backup verified
 84 transaction
 85 backup: backup verified
 86 transaction
@@ -92,8 +92,8 @@ shows purge during damage
 93 change
 94 inspect
 95 harm: overwritten sector in shop
-96 repair: repair by salvage; harmful repair
-97 backup: backup held
+96 repair: repair by salvage; harmless repair
+97 backup: backup verified
 99 refresh
 100 change
 101 change
@@ -132,12 +132,12 @@ shows purge during damage
 136 flush
 137 transaction
 138 change
-139 repair
+139 repair: repair by salvage; harmful repair
 142 harm: flipped bit in shop
 143 harm: flipped bit in shop
 144 change
 145 refresh
 146 change
-147 repair
-149 backup: backup verified
+147 repair: repair by salvage; harmless repair
+149 backup: backup held
 finish

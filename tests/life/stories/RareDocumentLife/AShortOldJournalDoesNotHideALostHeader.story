@@ -1,7 +1,6 @@
 life document
 seed 143625208
 operator repair
-shows known failure: bad sector in an old journal
 2 crash: created; power failure
 3 crash: kill
 4 disk
@@ -25,4 +24,4 @@ shows known failure: bad sector in an old journal
 38 repair: repair by salvage; harmful repair
 43 crash: power failure
 44 harm: zeroed sector in shop
-finish: ends at a known failure
+finish: repair by salvage; harmful repair

@@ -159,6 +159,27 @@ std::expected<std::optional<Statement>, Fault> TableDecoder::next_statement() {
 
 [[gnu::flatten]] std::optional<Fault> TableDecoder::read_statement(Statement& out) {
   const std::size_t at = cursor_.position();
+  // Most statements are short strings: a small step to the next id, a tag, the offset 0, the bytes.
+  constexpr std::size_t k_short_head_bytes = 3;
+  if (const base::ByteSpan rest = cursor_.rest();
+      rest.size() >= k_short_head_bytes && rest[2] == std::byte{0}) {
+    const std::uint8_t step = base::u8(rest[0]);
+    const Tag parts = read_tag(base::u8(rest[1]));
+    if (step != 0 && step < 0x80 && step <= k_max_u32 - id_cursor_ &&
+        parts.kind == StatementKind::in_line &&
+        cursor_.skip(k_short_head_bytes + parts.inline_bytes)) {
+      id_cursor_ += step;
+      offset_cursor_ = parts.inline_bytes;
+      out = {.id = static_cast<Id>(id_cursor_),
+             .size = parts.inline_bytes,
+             .position = static_cast<std::uint16_t>(at),
+             .length = static_cast<std::uint16_t>(k_short_head_bytes + parts.inline_bytes),
+             .kind = StatementKind::in_line,
+             .sizing = parts.sizing,
+             .address = at + k_short_head_bytes};
+      return std::nullopt;
+    }
+  }
   const auto id_delta = table_varint(cursor_);
   if (!id_delta) {
     return fault(at);

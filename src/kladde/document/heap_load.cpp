@@ -95,11 +95,12 @@ Result<void> Heap::load_all(std::span<const PointerUse> uses, std::vector<Pointe
                 path_);
   };
   StoreCore& core = StoreCore::of(*store_);
+  const bool has_journal = !core.state.touched().empty();
   PageOrderCopier copier(core.checked, uses.size());
   for (const PointerUse& use : uses) {
-    const bool journaled = core.state.touched().contains(use.target);
-    const Allocation flushed = core.committed.at(use.target);
-    const std::uint32_t size = journaled ? core.state.size(use.target) : flushed.size;
+    const bool journaled = has_journal && core.state.touched().contains(use.target);
+    const auto whole = journaled ? Allocations::Whole() : core.committed.whole_at(use.target);
+    const std::uint32_t size = whole.size != 0 ? whole.size : core.state.size(use.target);
     if (size == 0 && !core.state.exists(use.target)) {
       return invalid(use.target, word::dangling, "is pointed to but does not exist");
     }
@@ -113,8 +114,8 @@ Result<void> Heap::load_all(std::span<const PointerUse> uses, std::vector<Pointe
                   path_);
     }
     std::byte* const value = images_.add(use.target, size).data();
-    if (const Fragment* whole = flushed.whole(); whole != nullptr && !journaled) {
-      copier.add({0, size, false, whole->address}, value);
+    if (whole.size != 0) {
+      copier.add({0, size, false, whole.address}, value);
     } else {
       core.state.for_runs(use.target, 0, size,
                           [&](const ByteRun& run) { copier.add(run, value + run.start); });

@@ -127,9 +127,9 @@ class WorldLoad {
     }
     world_.tree = *std::move(tree);
     world_.bytes_checked = world_.tree.pages.size() * k_page_bytes;
-    VARVE_TRY(resolve_all(world_.tree, request_.dialect, [&](Id id, const Resolution& resolution) {
-      return take(id, resolution);
-    }));
+    VARVE_TRY(
+        resolve_all(world_.tree, request_.dialect, world_.allocations,
+                    [&](Id id, const Resolution& resolution) { return take(id, resolution); }));
     collect_data_uses();
     if (request_.check_data) {
       VARVE_TRY(check_data_pages(file_, request_, policy_, world_));

@@ -53,6 +53,22 @@ void Allocations::put(Id id, const Allocation& allocation) {
   general_[entry->table] = allocation;
 }
 
+void Allocations::add_inline(Id id, std::uint64_t address, std::uint32_t size, bool is_witnessed) {
+  constexpr std::uint32_t k_max_in_page = k_page_bytes - 1;
+  const auto [entry, fresh] = entries_.try_emplace(id);
+  VARVE_ASSERT(fresh && size > 0 && size <= k_max_in_page);
+  const auto page = static_cast<PageNumber>(address / k_page_bytes);
+  *entry = {.table = page,
+            .page = page,
+            .anchor_table = k_no_table,
+            .offset = static_cast<std::uint32_t>(address) & k_max_in_page,
+            .size = size & k_max_in_page,
+            .in_line = 1,
+            .witnessed = is_witnessed,
+            .present = 1,
+            .older = 0};
+}
+
 bool Allocations::lower_counts(Id id, std::uint32_t present, std::uint32_t older) {
   Entry& entry = entries_.at(id);
   if (entry.size == 0 || (older == 0 && entry.anchor_table != k_no_table)) {

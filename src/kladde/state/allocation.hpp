@@ -96,12 +96,38 @@ class Allocations {
       visit(id, unpack(entry));
     }
   }
+  // The same, but calls visit_inline(id, table) for an allocation that rests on nothing but one
+  // inline statement.
+  template <class Visit, class VisitInline>
+  void for_each(Visit visit, VisitInline visit_inline) const {
+    for (const auto& [id, entry] : entries_) {
+      if (entry.in_line != 0 && entry.witnessed == 0 && entry.anchor_table == k_no_table) {
+        visit_inline(id, entry.table);
+      } else {
+        visit(id, unpack(entry));
+      }
+    }
+  }
   bool contains(Id id) const { return entries_.contains(id); }
   // One that does not exist if no statement names the id. It shares its fragments with the stored
   // one, so a caller that changes them must put() it back.
   [[gnu::always_inline]] Allocation at(Id id) const {
     const auto found = entries_.find(id);
     return found != entries_.end() ? unpack(found->second) : Allocation();
+  }
+  // Of an allocation that has all its bytes in one statement. The size is 0 for any other, and for
+  // some of those.
+  struct Whole {
+    std::uint64_t address = 0;
+    std::uint32_t size = 0;
+  };
+  [[gnu::always_inline]] Whole whole_at(Id id) const {
+    const auto found = entries_.find(id);
+    if (found == entries_.end()) {
+      return {};
+    }
+    const Entry& entry = found->second;
+    return {std::uint64_t{entry.page} * k_page_bytes + entry.offset, entry.size};
   }
   // 0 if it does not exist.
   std::uint32_t size_of(Id id) const {
@@ -115,6 +141,8 @@ class Allocations {
   [[gnu::always_inline]] void prefetch(Id id) const { entries_.prefetch(id); }
 
   void put(Id id, const Allocation& allocation);
+  // The same for a new id with one statement, which is inline and has all the bytes.
+  void add_inline(Id id, std::uint64_t address, std::uint32_t size, bool is_witnessed);
   // For an id that has lost dead statements and nothing else. Returns false, having changed
   // nothing,
   // if it is not packed or its anchor is no longer needed.

@@ -301,6 +301,38 @@ bool resolve_whole(std::span<const Statement> statements, std::span<const TableP
   return true;
 }
 
+// As order_by(). The table of one large save is a few ascending runs, which are cheaper to merge.
+std::vector<std::uint32_t> order_by_id(std::span<const Statement> statements) {
+  constexpr std::size_t k_max_merged_runs = 8;
+  struct Run {
+    std::uint32_t next;
+    std::uint32_t end;
+  };
+  std::vector<Run> runs;
+  for (auto first = statements.begin(); first != statements.end();) {
+    if (runs.size() == k_max_merged_runs) {
+      return order_by(statements, &Statement::id);
+    }
+    const auto end = std::ranges::is_sorted_until(first, statements.end(), {}, &Statement::id);
+    runs.push_back({static_cast<std::uint32_t>(first - statements.begin()),
+                    static_cast<std::uint32_t>(end - statements.begin())});
+    first = end;
+  }
+  const auto rank_of = [&](const Run& run) { return std::pair(statements[run.next].id, run.next); };
+  std::vector<std::uint32_t> order(statements.size());
+  for (auto out = order.begin(); !runs.empty();) {
+    std::ranges::sort(runs, {}, rank_of);
+    Run& run = runs.front();
+    do {
+      *out++ = run.next++;
+    } while (run.next != run.end && (runs.size() == 1 || rank_of(run) < rank_of(runs[1])));
+    if (run.next == run.end) {
+      runs.erase(runs.begin());
+    }
+  }
+  return order;
+}
+
 }  // namespace
 
 Resolution resolve(std::span<const Statement> statements, std::span<const TablePage> pages,
@@ -313,11 +345,22 @@ Resolution resolve(std::span<const Statement> statements, std::span<const TableP
   return out;
 }
 
-Result<void> resolve_all(const TableTree& tree, Dialect dialect, const TakeResolution& take) {
-  const std::vector<std::uint32_t> order = order_by(std::span(tree.statements), &Statement::id);
+Result<void> resolve_all(const TableTree& tree, Dialect dialect, Allocations& simple,
+                         const TakeResolution& take) {
+  const std::vector<std::uint32_t> order = order_by_id(tree.statements);
   std::vector<Statement> group;
   for (std::size_t i = 0; i < order.size();) {
-    const Id id = tree.statements[order[i]].id;
+    const Statement& first = tree.statements[order[i]];
+    const Id id = first.id;
+    if (first.kind == StatementKind::in_line && first.offset == 0 && first.size > 0 &&
+        (dialect == Dialect::a || first.sizing) &&
+        (i + 1 == order.size() || tree.statements[order[i + 1]].id != id)) {
+      __builtin_prefetch(
+          &tree.statements[order[std::min(i + 2 * k_prefetch_items, order.size() - 1)]]);
+      simple.add_inline(id, first.address, first.size, dialect == Dialect::b);
+      ++i;
+      continue;
+    }
     group.clear();
     for (; i < order.size() && tree.statements[order[i]].id == id; ++i) {
       __builtin_prefetch(

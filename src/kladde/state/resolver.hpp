@@ -21,8 +21,10 @@ struct Resolution {
 Resolution resolve(std::span<const Statement> statements, std::span<const TablePage> pages,
                    Dialect dialect);
 
-// Resolves every id of a tree in ascending order. Errors are those of `take`.
+// Resolves every id of a tree in ascending order. Errors are those of `take`. The commonest kind,
+// an id that has only an inline statement, can have no fault, and is added to `simple` instead.
 using TakeResolution = std::function<Result<void>(Id id, const Resolution& resolution)>;
-Result<void> resolve_all(const TableTree& tree, Dialect dialect, const TakeResolution& take);
+Result<void> resolve_all(const TableTree& tree, Dialect dialect, Allocations& simple,
+                         const TakeResolution& take);
 
 }  // namespace varve::kladde

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A program that keeps its own struct and saves all of it: Ref::set() and a sync, compared with
+// A program that keeps its own struct and saves all of it: Ref::set(), which syncs, compared with
 // cereal's binary archive, which is written to a temporary file, synced and renamed. The times are
 // processor time of all threads. A row's saves follow each other in one open document, and its
 // final flush is part of their time.
 //
-// The value is a simulation of cells, of about 1 MB and 30 MB; with --quick only the former.
+// The value is a simulation of cells, of about 1 MB and 30 MB; with --quick only the former. The
+// rows "short strings" have an address book of the same sizes, whose every string is an allocation.
 #include <fcntl.h>
 #include <malloc.h>
 #include <sys/wait.h>
@@ -79,7 +80,16 @@ struct World {
 };
 using Registry = std::unordered_map<std::uint64_t, Cell>;
 
-constexpr std::size_t k_cell_bytes = 160;  // about, in cereal's archive
+struct Contact {
+  std::uint32_t id = 0;
+  std::string name, city, phone;
+  SAVED_STRUCT(Contact, id, name, city, phone)
+};
+using Contacts = std::vector<Contact>;
+
+// About, in cereal's archive.
+constexpr std::size_t k_cell_bytes = 160;
+constexpr std::size_t k_contact_bytes = 56;
 constexpr int k_saves_per_round = 4;
 
 Cell make_cell(std::mt19937_64& random) {
@@ -109,6 +119,18 @@ World make_world(std::size_t bytes) {
   return world;
 }
 
+Contacts make_contacts(std::size_t bytes) {
+  std::mt19937_64 random(1);
+  Contacts contacts;
+  contacts.reserve(bytes / k_contact_bytes);
+  for (std::uint32_t id = 0; id < bytes / k_contact_bytes; ++id) {
+    contacts.push_back({id, std::format("name {}", random() % 1'000'000),
+                        std::format("city {}", random() % 1000),
+                        std::format("+{}", random() % 100'000'000)});
+  }
+  return contacts;
+}
+
 double seconds_of(const std::function<void()>& work) {
   const std::clock_t begin = std::clock();
   work();
@@ -129,12 +151,13 @@ void save_with_cereal(const T& value, const std::string& path) {
   std::filesystem::rename(staged, path);
 }
 
-World load_with_cereal(const std::string& path) {
+template <class T>
+T load_with_cereal(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   cereal::BinaryInputArchive archive(file);
-  World world;
-  archive(world);
-  return world;
+  T value;
+  archive(value);
+  return value;
 }
 
 template <class T>
@@ -153,7 +176,7 @@ T value_of(kladde::Document<T>& document) {
 
 template <class T>
 void save_with_varve(kladde::Document<T>& document, const T& value) {
-  must(document.root().set(value) && document.sync(), "set");
+  must(document.root().set(value).has_value(), "set");
 }
 
 class SaveBench {
@@ -175,7 +198,7 @@ class SaveBench {
       must(recreate(world).close().has_value(), "close");
     });
     const double cereal_bytes = peak_of([&] {
-      World world = load_with_cereal(archive_);
+      auto world = load_with_cereal<World>(archive_);
       world.cells[7].energy += 1;
       save_with_cereal(world, archive_);
     });
@@ -187,6 +210,39 @@ class SaveBench {
     });
     runner_.note(name_of("peak memory to load, change and save, cereal"), cereal_bytes / 1e6, "MB");
     runner_.note(name_of("peak memory to load, change and save, varve"), varve_bytes / 1e6, "MB");
+  }
+
+  // The same holds for this.
+  void measure_memory_of_first_set() {
+    const std::string row = name_of("short strings, peak memory of the first set beside the value");
+    if (!runner_.wants(row)) {
+      return;
+    }
+    const auto peak_with = [&](const std::function<void(const Contacts&)>& save) {
+      return peak_of([&] { save(make_contacts(megabytes_ * 1'000'000)); }) / 1e6;
+    };
+    const double alone = peak_with([](const Contacts&) {});
+    const double peer = peak_with([&](const Contacts& all) { save_with_cereal(all, archive_); });
+    const double ours = peak_with([&](const Contacts& all) { set_first(all); });
+    runner_.note(row + ", cereal", peer - alone, "MB");
+    runner_.note(row + ", varve", ours - alone, "MB");
+  }
+
+  void measure_short_strings() {
+    const Contacts contacts = make_contacts(megabytes_ * 1'000'000);
+    const auto save = [&] {
+      std::filesystem::remove(archive_);
+      std::filesystem::remove(document_);
+      return std::array{seconds_of([&] { save_with_cereal(contacts, archive_); }),
+                        seconds_of([&] { set_first(contacts); })};
+    };
+    if (const char* const row = "short strings, first set and close"; runner_.wants(name_of(row))) {
+      report(row, save);
+    }
+    if (const char* const row = "short strings, open and get"; runner_.wants(name_of(row))) {
+      save();
+      measure_loading(row, contacts);
+    }
   }
 
   void measure_times() {
@@ -227,6 +283,12 @@ class SaveBench {
   kladde::Document<T> recreate(const T& value) const {
     std::filesystem::remove(document_);
     return open_document(document_, value);
+  }
+
+  void set_first(const Contacts& contacts) const {
+    auto document = recreate(Contacts());
+    save_with_varve(document, contacts);
+    must(document.close().has_value(), "close");
   }
 
   static double peak_of(const std::function<void()>& work) {
@@ -278,20 +340,26 @@ class SaveBench {
                    "times");
     }
     if (runner_.wants(name_of("open and get"))) {
-      report("open and get", [&] {
-        // Each starts as a new process does, without the pages that the other one has freed.
-        World loaded;
-        ::malloc_trim(0);
-        const double peer = seconds_of([&] { loaded = load_with_cereal(archive_); });
-        loaded = World();
-        ::malloc_trim(0);
-        std::optional<kladde::Document<World>> document;
-        const double ours = seconds_of(
-            [&] { loaded = value_of(document.emplace(open_document<World>(document_))); });
-        must(loaded == world, "comparing");
-        return std::array{peer, ours};
-      });
+      measure_loading("open and get", world);
     }
+  }
+
+  // Both files must have the value.
+  template <class T>
+  void measure_loading(std::string_view row, const T& saved) {
+    report(row, [&] {
+      // Each starts as a new process does, without the pages that the other one has freed.
+      T loaded;
+      ::malloc_trim(0);
+      const double peer = seconds_of([&] { loaded = load_with_cereal<T>(archive_); });
+      loaded = T();
+      ::malloc_trim(0);
+      std::optional<kladde::Document<T>> document;
+      const double ours =
+          seconds_of([&] { loaded = value_of(document.emplace(open_document<T>(document_))); });
+      must(loaded == saved, "comparing");
+      return std::array{peer, ours};
+    });
   }
 
   template <class T>
@@ -335,9 +403,11 @@ int main(int argc, char** argv) {
   }
   for (SaveBench& size : sizes) {
     size.measure_memory();
+    size.measure_memory_of_first_set();
   }
   for (SaveBench& size : sizes) {
     size.measure_times();
+    size.measure_short_strings();
   }
   std::filesystem::remove_all(directory);
   return runner.finish();

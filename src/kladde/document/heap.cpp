@@ -131,6 +131,10 @@ Result<Id> Heap::create(base::ByteSpan bytes) {
     id = edits_[--vacant_end_].id;
     log(EditKind::refill, id, edits_[vacant_end_].offset, {}, logged);
     edits_[vacant_end_].kind = EditKind::vacate;
+  } else if (edits_.size() >= k_max_edits_before_runs) {
+    VARVE_ASSIGN(id, create_in_run());
+    add_image(id, bytes);
+    return id;
   } else {
     if (spare_ids_.empty()) {
       VARVE_ASSIGN(id, store_->fresh_id());
@@ -300,12 +304,12 @@ void Heap::move_walk(Walk& walk, std::size_t next) {
 
 std::size_t Heap::begin() {
   ++open_scopes_;
-  return edits_.size();
+  return last_mark_ = edits_.size();
 }
 
 // Appends to one allocation become one record, also across the edits of others. So do removals
 // from its front, which follow the appends.
-void Heap::make_transaction() {
+void Heap::make_transaction(std::span<const IdRun> runs) {
   transaction_.clear();
   base::Bytes& appended = scratch();
   Id queue = 0;
@@ -323,7 +327,11 @@ void Heap::make_transaction() {
   };
   auto loan = loans_.begin();
   for (const Edit& edit : edits_) {
-    if (edit.kind >= EditKind::unindex) {
+    if (edit.kind >= EditKind::run) {
+      continue;
+    }
+    if (!runs.empty() && is_in(runs, edit.id)) {
+      loan += loan != loans_.end() && &edits_[loan->edit] == &edit ? 1 : 0;
       continue;
     }
     const bool drops = edit.kind == EditKind::splice && edit.offset == 0 && edit.inserted == 0;
@@ -414,8 +422,9 @@ Result<void> Heap::commit() {
   VARVE_TRY(guard_.check());
   if (open_scopes_ == 1 && !edits_.empty()) {
     VARVE_TRY(check_charge());
-    make_transaction();
-    VARVE_TRY(store_->commit(transaction_));
+    const std::vector<IdRun> runs = logged_runs();
+    make_transaction(runs);
+    VARVE_TRY(runs.empty() ? store_->commit(transaction_) : commit_with(runs));
     const std::uint64_t before = edits_.front().charge_before;
     forget_edits();
     if (const StoreCore& core = StoreCore::of(*store_); charge_bytes_ < before || core.compaction) {
@@ -432,6 +441,12 @@ void Heap::undo(const Edit& edit) {
     case EditKind::create:
       images_.remove(edit.id);
       spare_ids_.push_back(edit.id);
+      break;
+    case EditKind::run:
+      for (std::uint32_t i = edit.offset; i-- > 0;) {
+        images_.remove(edit.id + i);
+        spare_ids_.push_back(edit.id + i);
+      }
       break;
     case EditKind::refill:
       images_.remove(edit.id);

@@ -160,7 +160,8 @@ class Heap {
     splice,
     append,
     truncate,
-    // These change nothing in the store.
+    // These give no record of their own.
+    run,      // creates `offset` allocations from `id` on; see heap_bulk.cpp
     unindex,  // `offset` is the slot
     vacate,   // a free whose id was taken over
     reindex,  // the slots of a map, or the elements of a vector, may have moved
@@ -194,7 +195,19 @@ class Heap {
   // Calls visit(id) for each allocation that the value owns, after it has read that allocation.
   template <class Visit>
   void for_each_owned(std::uint32_t type, bool packed, base::ByteSpan value, Visit visit);
-  void make_transaction();
+  // In heap_bulk.cpp.
+  static constexpr std::size_t k_max_edits_before_runs = 4096;
+  struct IdRun {
+    Id first = 0;
+    std::uint32_t count = 0;
+  };
+  Result<Id> create_in_run();
+  // Ascending.
+  std::vector<IdRun> logged_runs() const;
+  static bool is_in(std::span<const IdRun> runs, Id id);
+  Result<void> commit_with(std::span<const IdRun> runs);
+  // Leaves out the allocations of `runs`.
+  void make_transaction(std::span<const IdRun> runs);
   // Makes the logged changes final in memory.
   void forget_edits() noexcept;
   // Begins to compact the file if the value has drained from a charge of at least `min_peak_bytes`,
@@ -231,6 +244,7 @@ class Heap {
 
   unsigned open_scopes_ = 0;
   std::vector<Edit> edits_;
+  std::size_t last_mark_ = 0;  // from begin(); no open scope has a later one
   // During encode_over(): the range of edits_ with the frees whose ids create() may take.
   std::size_t vacant_begin_ = 0;
   std::size_t vacant_end_ = 0;
@@ -238,7 +252,7 @@ class Heap {
   std::vector<Loan> loans_;
   base::Bytes scratch_;
   std::vector<PointerUse> owned_;  // for_each_owned()'s stack
-  std::vector<Id> spare_ids_;      // taken from the store by a transaction that was rolled back
+  std::vector<Id> spare_ids_;      // taken from the store, but not in use
   Id last_id_ = 0;                 // without a store
   std::vector<Id> reserved_ids_;   // without a store: not handed out; ascending
   bool is_lenient_ = false;

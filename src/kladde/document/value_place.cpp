@@ -86,8 +86,7 @@ Result<std::size_t> resize_small(Heap& heap, Spot small, std::size_t growth) {
 }  // namespace
 
 void put_bytes(Output& out, const void* bytes, std::size_t size) {
-  const auto* const first = static_cast<const std::byte*>(bytes);
-  out.bytes.insert(out.bytes.end(), first, first + size);
+  out.bytes.append_range(base::ByteSpan(static_cast<const std::byte*>(bytes), size));
 }
 
 void put_bools(Output& out, const bool* values, std::size_t count) {

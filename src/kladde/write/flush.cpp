@@ -8,8 +8,10 @@
 #include <thread>
 
 #include "engine/files/replace_file.hpp"
+#include "io/write_back.hpp"
 #include "kladde/read/follower_signal.hpp"
 #include "kladde/state/id_order.hpp"
+#include "kladde/write/fresh_pages.hpp"
 #include "kladde/write/page_run.hpp"
 
 namespace varve::kladde {
@@ -56,9 +58,10 @@ Result<void> StoreCore::flush(EndPages end_pages) {
   return Flush(*this, std::move(consolidation)).run();
 }
 
-Flush::Flush(StoreCore& store, Consolidation consolidation)
+Flush::Flush(StoreCore& store, Consolidation consolidation, FreshPages* fresh)
     : store_(store),
       consolidation_(std::move(consolidation)),
+      fresh_pages_(fresh),
       epoch_(store.header.epoch + 1),
       slot_(static_cast<PageNumber>(epoch_ % 2)),
       old_slot_(1 - slot_) {}
@@ -107,6 +110,10 @@ Result<void> Flush::prepare() {
   request.leaves.reserve(store_.shape.leaves.size());
   std::ranges::set_difference(store_.shape.leaves, dropped_pages_,
                               std::back_inserter(request.leaves));
+  if (fresh_pages_ != nullptr) {
+    const auto added = request.leaves.insert_range(request.leaves.end(), fresh_pages_->leaves());
+    std::ranges::inplace_merge(request.leaves, added);
+  }
   request.rebuild = !store_.mixed_tables.empty() || consolidation_.rebuild_interior;
   VARVE_ASSIGN(layout_, lay_out(request, statements_, {payloads_.get(), payload_bytes_},
                                 [this](std::size_t count) { return take(count); }));
@@ -171,34 +178,21 @@ bool Flush::needs_page(const PlannedContent& content) const {
 
 // Packs the bytes that are too long for the table into data pages.
 void Flush::place_data() {
-  std::uint32_t used = k_max_page_content;
+  DataPacker packer;
   for (const bool aged : {false, true}) {
     next_aged_ = pieces_.size();
     for (std::uint32_t c = 0; c < plan_.content.size(); ++c) {
-      if (plan_.content[c].aged == aged && needs_page(plan_.content[c])) {
-        place(c, used);
+      const PlannedContent& whole = plan_.content[c];
+      if (whole.aged != aged || !needs_page(whole)) {
+        continue;
+      }
+      for (std::uint32_t done = 0; done < whole.size; done += pieces_.back().size) {
+        const DataPacker::Place part = packer.place(whole.size - done);
+        pieces_.push_back({c, whole.start + done, part.size, part.page, part.in_page});
       }
     }
   }
-}
-
-// `used` bytes of the last page are taken.
-void Flush::place(std::uint32_t content, std::uint32_t& used) {
-  const PlannedContent& whole = plan_.content[content];
-  for (std::uint32_t done = 0; done < whole.size;) {
-    const std::uint32_t left = whole.size - done;
-    std::uint32_t room = static_cast<std::uint32_t>(k_max_page_content) - used;
-    if (room == 0 || (room < left && room < k_least_cut_bytes)) {
-      ++data_page_count_;
-      used = 0;
-      room = k_max_page_content;
-    }
-    const std::uint32_t size = std::min(left, room);
-    pieces_.push_back({content, whole.start + done, size,
-                       static_cast<std::uint32_t>(data_page_count_ - 1), used});
-    used += size;
-    done += size;
-  }
+  data_page_count_ = packer.page_count();
 }
 
 Result<void> Flush::make_statements() {
@@ -282,6 +276,9 @@ Result<void> Flush::write_pages() {
   if (store_.has_wiped_slot) {
     VARVE_TRY(store_.file->data_sync());
   }
+  if (fresh_pages_ != nullptr) {
+    VARVE_TRY(fresh_pages_->write(epoch_, store_.bytes_written));
+  }
   VARVE_TRY(write_data());
   VARVE_TRY(PageRun(*store_.file, store_.bytes_written).add_tables(layout_.pages, epoch_));
   if (store_.first_flush && next_journal_ < store_.space.page_count()) {
@@ -313,6 +310,7 @@ Result<void> Flush::read_back() const {
 }
 
 Result<void> Flush::write_data() {
+  constexpr std::uint32_t k_write_back_pages = 64;  // the disk works while the next ones are built
   PageRun run(*store_.file, store_.bytes_written);
   std::size_t source = 0;      // of the content at hand
   std::uint32_t consumed = 0;  // bytes of that source
@@ -343,6 +341,9 @@ Result<void> Flush::write_data() {
       const PageNumber next = i + 1 < pieces_.size() ? data_pages_[pieces_[i + 1].page] : 0;
       VARVE_TRY(
           run.add(data_pages_[piece.page], k_kind_data, epoch_, piece.in_page + piece.size, next));
+      if ((piece.page + 1) % k_write_back_pages == 0) {
+        io::start_write_back(*store_.file);
+      }
     }
   }
   return {};

@@ -9,10 +9,13 @@
 
 namespace varve::kladde {
 
+class FreshPages;
+
 class Flush {
  public:
-  // `consolidation` is what rides along.
-  Flush(StoreCore& store, Consolidation consolidation);
+  // `consolidation` is what rides along. `fresh` has been prepared, for allocations that are in the
+  // journal but not in the store's state.
+  Flush(StoreCore& store, Consolidation consolidation, FreshPages* fresh = nullptr);
   // A compaction reads its pages back before the header names them: no journal has their content.
   enum class Check : std::uint8_t { none, read_back };
   Result<void> run(Check check = Check::none);
@@ -33,7 +36,6 @@ class Flush {
   Result<void> read_dropped(PageNumber page);
   bool needs_page(const PlannedContent& content) const;
   void place_data();
-  void place(std::uint32_t content, std::uint32_t& used);
   Result<void> make_statements();
   Result<void> add_content(const PlannedId& plan, const PlannedContent& content);
   NewStatement& add_statement(const PlannedId& plan, StatementKind kind, std::uint32_t offset,
@@ -63,6 +65,7 @@ class Flush {
 
   StoreCore& store_;
   Consolidation consolidation_;
+  FreshPages* fresh_pages_;
   std::uint64_t epoch_;
   PageNumber slot_;
   PageNumber old_slot_;

@@ -6,6 +6,7 @@
 #include "kladde/read/epoch_pin.hpp"
 #include "kladde/state/id_order.hpp"
 #include "kladde/write/flush.hpp"
+#include "kladde/write/fresh_pages.hpp"
 
 namespace varve::kladde {
 
@@ -34,6 +35,9 @@ void Flush::commit() {
     if (plan.touched && !plan.exists && !store_.recovering) {
       store_.unused_ids.insert(plan.id);
     }
+  }
+  if (fresh_pages_ != nullptr) {
+    fresh_pages_->commit(epoch_);
   }
   drop_pages();
   ledger.settle();

@@ -30,6 +30,7 @@ class NewStoreWriter {
     for (const Id id : content_.ids) {
       place(id, content_.bytes_of(id));
     }
+    page_count_ += packer_.page_count();
     const TableShape none;
     const LayoutRequest request{.dialect = dialect_, .old = &none, .leaves = {}};
     VARVE_ASSIGN(const TableLayout layout,
@@ -54,7 +55,6 @@ class NewStoreWriter {
     return statement;
   }
 
-  // Packs the bytes as a flush does.
   void place(Id id, base::ByteSpan bytes) {
     if (bytes.empty()) {
       add(id, dialect_ == Dialect::a ? StatementKind::grow : StatementKind::size, 0, 0);
@@ -65,17 +65,10 @@ class NewStoreWriter {
       payloads_.insert(payloads_.end(), bytes.begin(), bytes.end());
     }
     for (std::size_t done = 0; bytes.size() > inline_bytes_ && done < bytes.size();) {
-      const std::size_t left = bytes.size() - done;
-      if (free_bytes_ < std::min<std::size_t>(left, k_least_cut_bytes)) {
-        ++page_count_;
-        free_bytes_ = k_max_page_content;
-      }
-      const std::size_t size = std::min(left, free_bytes_);
-      add(id, StatementKind::ref, done, size).address =
-          content_address(static_cast<PageNumber>(page_count_ - 1)) + k_max_page_content -
-          free_bytes_;
-      free_bytes_ -= size;
-      done += size;
+      const DataPacker::Place part = packer_.place(bytes.size() - done);
+      add(id, StatementKind::ref, done, part.size).address =
+          content_address(k_first_free_page + part.page) + part.in_page;
+      done += part.size;
     }
     statements_.back().statement.sizing = dialect_ == Dialect::b;
   }
@@ -146,7 +139,7 @@ class NewStoreWriter {
   std::vector<NewStatement> statements_;
   base::Bytes payloads_;  // of the inline statements
   std::uint64_t page_count_ = k_first_free_page;
-  std::size_t free_bytes_ = 0;  // in the last data page
+  DataPacker packer_;
 };
 
 }  // namespace

@@ -2,6 +2,7 @@
 // Collects framed pages, and writes those that follow each other together.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <span>
 #include <utility>
@@ -55,7 +56,32 @@ class PageRun {
   PageNumber count_ = 0;
 };
 
-// A data page with less free space than this takes no part of a longer run of bytes: 5 %.
-inline constexpr std::uint32_t k_least_cut_bytes = 200;
+// Packs runs of bytes into new data pages, which it numbers from 0.
+class DataPacker {
+ public:
+  struct Place {
+    std::uint32_t page = 0;
+    std::uint32_t in_page = 0;  // in its content
+    std::uint32_t size = 0;
+  };
+  // Places the first part of a run of so many bytes.
+  Place place(std::size_t bytes) {
+    if (k_max_page_content - used_ < std::min(bytes, k_least_cut_bytes)) {
+      ++page_count_;
+      used_ = 0;
+    }
+    const auto size =
+        static_cast<std::uint32_t>(std::min<std::size_t>(bytes, k_max_page_content - used_));
+    return {page_count_ - 1, std::exchange(used_, used_ + size), size};
+  }
+  std::uint32_t page_count() const { return page_count_; }
+
+ private:
+  // A data page with less free space than this takes no part of a longer run of bytes: 5 %.
+  static constexpr std::size_t k_least_cut_bytes = 200;
+
+  std::uint32_t page_count_ = 0;
+  std::uint32_t used_ = k_max_page_content;  // of the last page
+};
 
 }  // namespace varve::kladde

@@ -33,32 +33,32 @@ namespace {
 enum class Tide : std::int8_t { low = -1, slack = 0, high = 5 };
 VARVE_KLADDE_ENUM(Tide, low, slack, high)
 
-struct Nothing {
-  VARVE_KLADDE_CHECKED_STRUCT(Nothing)
-  bool operator==(const Nothing&) const = default;
+struct Void {
+  VARVE_KLADDE_CHECKED_STRUCT(Void)
+  bool operator==(const Void&) const = default;
 };
 
 // Nests through each kind of container that can.
-struct Branch {
+struct Twig {
   std::string label;
-  std::vector<Branch> listed;
-  PackedVector<Branch> packed;
-  std::map<bool, Branch> keyed;
-  std::unique_ptr<Branch> next;
-  VARVE_KLADDE_CHECKED_STRUCT(Branch, label, listed, packed, keyed, next)
-  bool operator==(const Branch& other) const {
+  std::vector<Twig> listed;
+  PackedVector<Twig> packed;
+  std::map<bool, Twig> keyed;
+  std::unique_ptr<Twig> next;
+  VARVE_KLADDE_CHECKED_STRUCT(Twig, label, listed, packed, keyed, next)
+  bool operator==(const Twig& other) const {
     return label == other.label && listed == other.listed && packed == other.packed &&
            keyed == other.keyed && (next && other.next ? *next == *other.next : next == other.next);
   }
 };
 
-using Numbers =
+using Scalars =
     std::tuple<bool, char, std::byte, std::int8_t, std::uint16_t, std::int32_t, char32_t,
                std::uint64_t, std::int64_t, float, double, Tide, std::chrono::sys_days>;
 
-struct Everything {
-  Numbers numbers;
-  PackedVector<std::pair<Numbers, SmallString>> packed;
+struct EveryKind {
+  Scalars numbers;
+  PackedVector<std::pair<Scalars, SmallString>> packed;
   SmallVector<std::optional<std::int16_t>> small;
   std::vector<std::string> texts;
   std::vector<double> raw;
@@ -70,18 +70,18 @@ struct Everything {
   std::int16_t c_array[2]{};
   std::filesystem::path path;
   std::map<std::pair<std::string, Tide>, std::optional<std::optional<Weight>>> ordered;
-  std::unordered_map<std::int32_t, std::variant<std::monostate, bool, Bytes, Nothing>> hashed;
+  std::unordered_map<std::int32_t, std::variant<std::monostate, bool, Bytes, Void>> hashed;
   std::set<std::chrono::milliseconds> times;
   std::unordered_set<std::string> tags;
-  VARVE_KLADDE_CHECKED_STRUCT(Everything, numbers, packed, small, texts, raw, bits, flags, triples,
+  VARVE_KLADDE_CHECKED_STRUCT(EveryKind, numbers, packed, small, texts, raw, bits, flags, triples,
                               bytes, fixed, c_array, path, ordered, hashed, times, tags)
-  bool operator==(const Everything&) const = default;
+  bool operator==(const EveryKind&) const = default;
 };
 
 struct Sample {
-  Everything flat;
-  Branch tree;
-  std::unique_ptr<Nothing> nothing;
+  EveryKind flat;
+  Twig tree;
+  std::unique_ptr<Void> nothing;
   VARVE_KLADDE_CHECKED_STRUCT(Sample, flat, tree, nothing)
   bool operator==(const Sample& other) const {
     return flat == other.flat && tree == other.tree && !nothing == !other.nothing;
@@ -95,16 +95,16 @@ class Generator {
 
   void fill(Sample& sample) {
     fill(sample.flat);
-    sample.nothing = below(2) == 0 ? nullptr : std::make_unique<Nothing>();
+    sample.nothing = below(2) == 0 ? nullptr : std::make_unique<Void>();
     constexpr std::array<std::size_t, 6> k_depths{0, 3, 17, 256, 257, 1200};
     const std::size_t only_way = below(8);
-    Branch* last = &sample.tree;
+    Twig* last = &sample.tree;
     for (std::size_t depth = k_depths[below(k_depths.size())]; depth > 0; --depth) {
       const std::size_t way = only_way < 4 ? only_way : below(4);
       last = way == 0   ? &last->listed.emplace_back()
              : way == 1 ? &last->packed.emplace_back()
              : way == 2 ? &last->keyed[below(2) == 0]
-                        : (last->next = std::make_unique<Branch>()).get();
+                        : (last->next = std::make_unique<Twig>()).get();
     }
     fill(last->label);
     if (may_spoil_ && !is_spoilt_) {
@@ -180,7 +180,7 @@ class Generator {
     } else if constexpr (detail::is_instance<T, std::optional>) {
       below(3) == 0 ? value.reset() : fill(value.emplace());
     } else if constexpr (detail::is_instance<T, std::variant>) {
-      value = std::array{T(), T(false), T(Bytes()), T(Nothing())}[below(4)];
+      value = std::array{T(), T(false), T(Bytes()), T(Void())}[below(4)];
       std::visit(fill_each, value);
     } else if constexpr (!std::same_as<T, std::monostate>) {
       fill_container(value);

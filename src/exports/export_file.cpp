@@ -178,7 +178,8 @@ class FileExport {
     VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(job_.view));
     plan_.skipped = marked && (marked->first != extent.first || mark.digest.starts_with('-'));
     start_ = plan_.skipped ? marked.value_or(MarkedPlace()) : MarkedPlace{extent.first};
-    job_.report.gaps = start_.gaps;
+    // Only with --allow-gap does the scan ask again about the gaps that an earlier run has passed.
+    job_.report.gaps = marked && !job_.options.allow_gap ? marked->gaps : start_.gaps;
     scan_.emplace(job_.format, start_.cursor, std::bind_front(&FileExport::on_break, this));
     const std::uint64_t had = marked ? marked->cursor.last.value_or(0) : UINT64_MAX;
     scan_->repeat_up_to(job_.options.allow_gap ? 0 : had);

@@ -229,7 +229,7 @@ class Tables(unittest.TestCase):
         done = subprocess.run(words, stdin=terminal, capture_output=True, text=True, check=True)
         os.close(keyboard)
         os.close(terminal)
-        self.assertRegex(done.stdout, r"(?s)^a\n;\nname\nlog\n.*\nb\n2\n$")
+        self.assertRegex(done.stdout, r'(?s)^a\n";"\nname\nlog\n.*\nb\n2\n$')
         self.assertIn("no such column: absent", done.stderr)
 
 

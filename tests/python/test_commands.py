@@ -124,7 +124,7 @@ class Salvage(CommandTest):
         report = store.salvage(replace=True, max_loss="50%")
         self.assertEqual(contents(report["detail"]["original"]), before)
         self.assertTrue(store.verify())
-        self.assertEqual(len(list(store.log())), EVENTS - 128)
+        self.assertEqual(len(list(store.log(allow_gap=True))), EVENTS - 128)
         self.assertNotIn("original", store.salvage(replace=True)["detail"])
 
     def test_a_copy_fills_the_damage(self) -> None:

@@ -46,7 +46,8 @@ class Follow(ArchiveTest):
                 else:
                     likes[row["uri"]] = row["did"]
             cursor = batch.cursor
-        self.assertEqual(likes, {row["uri"]: row["did"] for row in store.table("likes")})
+        live = store.table("likes", include_hidden=True)
+        self.assertEqual(likes, {row["uri"]: row["did"] for row in live})
 
     def test_a_cursor_may_be_at_a_deletion(self):
         append(self.path, {}, {"kind": "delete"})

@@ -301,7 +301,8 @@ class Answers(unittest.TestCase):
                 segment.unlink()
             else:
                 (path / "seg_00000000zz.jss").write_bytes(content)
-                self.assertIn("300", run("sql", path, "select max(seq) from log", code=2).stdout)
+                newest = run("sql", "--partial", path, "select max(seq) from log", code=2)
+                self.assertIn("300", newest.stdout)
             for rest in (
                 "limit 1",
                 f"where uri = '{uri(0, 1)}'",

@@ -244,7 +244,8 @@ class Tables(ArchiveTest):
         self.assertEqual(self.duckdb(damaged, count), [{"n": EVENTS}])
         self.duckdb(damaged, "--strict", count, code=2)
         intact = [{"n": EVENTS - 128}]
-        self.assertEqual(self.duckdb(damaged, "select count(did) as n from log", code=2), intact)
+        accounts = "select count(did) as n from log"
+        self.assertEqual(self.duckdb(damaged, "--partial", accounts, code=2), intact)
         syncs = [{"n": varve.open(ARCHIVE).log(kind="sync").count()}]
         self.assertEqual(self.duckdb(ARCHIVE, "--kind", "sync", count), syncs)
         (damaged / "seg_0000000001.jss").unlink()
@@ -276,7 +277,7 @@ class Tables(ArchiveTest):
         path = self.damaged()
         for engine in self.engines():
             sql = ("sql", "--engine", engine, path)
-            done = run(*sql, "select count(*) from likes_log", code=2)
+            done = run(*sql, "--partial", "select count(*) from likes_log", code=2)
             self.assertEqual(done.stderr.count("seg_0000000001.jss"), 1, done.stderr)
             self.assertNotEqual(done.stdout, "")
             self.assertEqual(run(*sql, "select count(*) from likes", code=2).stdout, "")

@@ -37,9 +37,13 @@ class ExportingReader : public LifeReader, protected exports::ExportObserver {
     done = done ? done : run_once(options);
     if (done) {
       for (const model::Gap& gap : done->gaps) {
-        got.breaks.push_back({BreakKind::missing, gap});
+        if (!gap.cause.starts_with("an earlier run")) {
+          got.breaks.push_back({BreakKind::missing, gap});
+        }
       }
-      VARVE_RULE(loss_is_told, refusal.empty() == got.breaks.empty(),
+      // An interrupted run may not have reached the gap again.
+      VARVE_RULE(loss_is_told,
+                 refusal.empty() == got.breaks.empty() || (!done->complete && got.breaks.empty()),
                  "the gaps of an export are not what stopped it: " + refusal);
       VARVE_RULE(model, done->verdict == Verdict::clean, "an export calls the store damaged");
     }
@@ -142,7 +146,8 @@ class InterruptedExport final : public ExportingReader {
       return false;
     }
     VARVE_RULE(copy_is_honest,
-               store_.files.identity_of(path_ + ".gaps.json").has_value() == !done->gaps.empty(),
+               store_.files.identity_of(path_ + ".gaps.json").has_value() ==
+                   (done->complete && !done->gaps.empty()),
                "the list of gaps of a resumed export is not what it reported");
     if (!oracle.continues() && got.breaks.empty()) {
       // The rewrite kept the rows that were written, so this is the file of an uninterrupted run.

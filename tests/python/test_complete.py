@@ -291,6 +291,28 @@ class EveryReader(unittest.TestCase):
         self.assertIn("cat", commands)
         self.assertEqual(commands - exceptions - set(others.split()) - set(READERS), {"get"})
 
+    def test_job_list_fails_on_a_damaged_queue(self):
+        self.assertEqual(run("job", "list", INCOMPLETE["a queue"][0], code=2).stdout, "")
+
+    def test_live_records_are_unknown_if_the_recorder_drops_deletes(self):
+        path = scratch() / "creates"
+        serve = [VARVE, "serve", ARCHIVE, "--listen", "127.0.0.1:0"]
+        with subprocess.Popen(serve, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as server:
+            try:
+                url = next(
+                    filter(None, (re.search(rb"http://[\d.:]+", one) for one in server.stdout))
+                )
+                run("record", url[0].decode(), path, "--kind", "create", "--from", 1, "--limit", 60)
+            finally:
+                server.terminate()
+        for name, read in READERS.items():
+            if "follow" not in name and name != "state":
+                with self.subTest(name):
+                    self.assertRaisesRegex(FAILURES, "posts_log", read, path, "posts")
+                    self.assertEqual(read(path, "posts_log"), 60)
+        run("state", path, code=64)
+        self.assertEqual(len(printed("state", "--partial", path)), 60)
+
     def test_cat_prints_the_intact_rows(self):
         self.assertEqual(len(run("cat", BAD_BLOCK, code=2).stdout.splitlines()), 50)
         self.assertIn("records 21 to 30 are missing", run("cat", OWN_GAP).stderr)

@@ -22,7 +22,7 @@ class Stream:
     def __init__(self, archive, environment):
         self.post = json.loads(subprocess.check_output(
             ["varve", "state", archive, "--did", ACCOUNT, "--collection", "app.bsky.feed.post",
-             "--limit", "1"], env=environment))
+             "--include-hidden", "--limit", "1"], env=environment))
         self.writer = subprocess.Popen(["varve", "append", archive, "--sync", "each"], text=True,
                                        env=environment, stdin=subprocess.PIPE,
                                        stderr=subprocess.PIPE)

@@ -211,10 +211,10 @@ class Feed(RecordTest):
         tables = ["--table", "posts", "--table", "likes"]
         self.catch_up(*tables, "--from", 1)
         self.pass_posts(5)
-        before = {file: file.read_bytes() for file in self.archive.iterdir()}
+        before = {file: file.read_bytes() for file in self.archive.rglob("*.*")}
         self.assertIn("would go stale",
                       self.catch_up("--table", "posts", "--narrow", "--keep", "1h", code=64))
-        self.assertEqual({file: file.read_bytes() for file in self.archive.iterdir()}, before)
+        self.assertEqual({file: file.read_bytes() for file in self.archive.rglob("*.*")}, before)
         self.catch_up(*tables)
         likes = self.sql("select cast(substr(uri, instr(uri, '/k') + 2) as integer) from likes")
         self.assertEqual(sorted(likes), list(range(max(len(likes), 5))))

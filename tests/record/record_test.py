@@ -180,7 +180,7 @@ class FromServer(RecordTest):
     def test_refuses_a_different_or_rebuilt_source(self):
         append(self.source, 1, 500)
         self.record(self.serve(self.source).url, "--from", 1, "--limit", 500)
-        before = {path.name: path.read_bytes() for path in self.copy.iterdir()}
+        before = {path.name: path.read_bytes() for path in self.copy.rglob("*.*")}
         others = {"same seqs": (1, 600, ()), "too old": (1, 2000, SMALL), "shorter": (1, 100, ()),
                   "shorter, sealed": (1, 300, SMALL), "older, higher seqs": (900, 1000, ())}
         for name, (first, last, options) in others.items():
@@ -190,7 +190,7 @@ class FromServer(RecordTest):
             with self.subTest(name):
                 report = self.record(url, "--idle-exit", "1s", code=73)
                 self.assertIn("different or rebuilt", report["log"])
-                self.assertEqual({p.name: p.read_bytes() for p in self.copy.iterdir()}, before)
+                self.assertEqual({p.name: p.read_bytes() for p in self.copy.rglob("*.*")}, before)
 
     def test_stops_at_missing_or_damaged_segments_unless_allowed(self):
         append(self.source, 1, 50)

@@ -87,7 +87,8 @@ class Media(unittest.TestCase):
     def test_a_dataset_from_before_these_columns_continues(self):
         target = scratch() / "posts"
         options = ("--table=posts", "--partition-by=day", "-o", target)
-        run("export", archive([commit(0, 0)]), *options)
+        run("export", archive([commit(0, 0)]), *options, "--include-hidden")
+        next(target.glob("_varve.deletes.*")).unlink()
         (progress,) = target.glob("_varve.[0-9]*")
         progress.rename(target / PROGRESS_OF_0_3)
         run("export", archive([commit(0, 0, text="other"), commit(0, 1)]), *options, code=64)

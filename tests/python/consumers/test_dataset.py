@@ -112,7 +112,8 @@ class Dataset(ArchiveTest):
             (likes, "day", ["--table", "likes_log"]),
         ):
             with self.subTest(by):
-                self.export(ARCHIVE, "--force", *options, by=by)
+                shutil.rmtree(self.lake, ignore_errors=True)  # it would keep --apply-deletes
+                self.export(ARCHIVE, *options, by=by)
                 before = polars.scan_parquet(self.lake, include_file_paths="file").collect()
                 kept = polars.col("seq").is_in(surviving(rows))
                 inodes = {str(file): file.stat().st_ino for file in self.lake.rglob("*.parquet")}

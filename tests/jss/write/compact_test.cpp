@@ -480,17 +480,16 @@ TEST(JssCompact, RefusesBeforeTheActiveSegmentIsSealed) {
   EXPECT_EQ(read_compaction_note(**made.files.open_directory("/a"))->watermark, 601U);
 }
 
-// One whose creation a crash cut short is the next writer's, here as for `append`.
-TEST(JssCompact, ASegmentThatWasNeverBornIsNoDamage) {
+TEST(JssCompact, AnEmptyLastSegmentIsDamage) {
   Made made(600);
   put(made.files, path_of(made.files.paths("/a").size()), "");
   WriteRequest request;
-  request.dry_run = true;
-  EXPECT_TRUE(format().compact(made.files, "/a", request));
-  request.dry_run = false;
-  request.options["max-tombstones"] = "0";  // works in the smallest chunks
-  EXPECT_TRUE(format().compact(made.files, "/a", request));
-  EXPECT_EQ(rows_of(made.files).size(), remaining(made.rows).size());
+  for (const bool is_dry_run : {true, false}) {
+    request.dry_run = is_dry_run;
+    const auto refused = format().compact(made.files, "/a", request);
+    EXPECT_TRUE(!refused && refused.error().code == ErrorCode::damaged);
+  }
+  EXPECT_EQ(rows_of(made.files).size(), made.rows.size());
 }
 
 TEST(JssCompact, OneRewriterAtATime) {

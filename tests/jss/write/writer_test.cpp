@@ -192,11 +192,13 @@ TEST(JssRecovery, RefusesToCutCommittedRows) {
   refuses(whole.substr(0, 100), "a header cut short");
 }
 
-TEST(JssWriter, ACreationThatNeverBecameDurableIsBegunAgain) {
+TEST(JssWriter, AnEmptyFileIsBegunAgainUnlessItEndsAnArchive) {
   io::SimulatedFileSystem files;
   for (const std::size_t size : {0, 256}) {
     ASSERT_TRUE(files.put("/a/seg_0000000000.jss", base::Bytes(size)));
-    auto writer = Writer::open(files, "/a");
+    const auto refused = Writer::open(files, "/a");
+    EXPECT_TRUE(!refused && refused.error().code == ErrorCode::damaged);
+    auto writer = Writer::open(files, "/a/seg_0000000000.jss");
     ASSERT_TRUE(writer) << writer.error().text();
     EXPECT_EQ((*writer)->next_seq(), 1U);
     append_rows(**writer, 0, 3);

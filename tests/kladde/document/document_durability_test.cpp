@@ -16,13 +16,13 @@ namespace varve::kladde::test::durability {
 namespace {
 
 using Entries = std::map<std::string, std::string>;
-using Shelf = Document<Entries>;
+using EntryFile = Document<Entries>;
 
 constexpr StoreOptions k_deferred{.defer_sync = true};
 constexpr StoreOptions k_reader{.read_only = true};
 
 Result<Entries> entries_in(io::FileSystem& files, const StoreOptions& options = {}) {
-  VARVE_ASSIGN(Shelf shelf, Shelf::open(files, k_path, options));
+  VARVE_ASSIGN(EntryFile shelf, EntryFile::open(files, k_path, options));
   return shelf.root().get();
 }
 
@@ -54,7 +54,7 @@ class DocumentDurability : public ::testing::Test {
     std::ignore = files_.erase(k_path);
     Entries saved;
     for (const char fill : {'a', 'b', 'c'}) {
-      Shelf shelf = must(Shelf::open_evolving(files_, k_path));
+      EntryFile shelf = must(EntryFile::open_evolving(files_, k_path));
       must(shelf.root().set(saved = entries_of(count, fill)));
       if (fill == 'c') {
         must(shelf.root().put("last", saved["last"] = "change"));
@@ -91,7 +91,7 @@ class DocumentDurability : public ::testing::Test {
 };
 
 TEST_F(DocumentDurability, EachOutermostChangeSyncsOnce) {
-  Shelf shelf = must(Shelf::create(files_, k_path));
+  EntryFile shelf = must(EntryFile::create(files_, k_path));
   const auto map = shelf.root();
   EXPECT_EQ(syncs_of([&] { must(map.set(entries_of(3, 'a'))); }), 1);
   EXPECT_EQ(syncs_of([&] { must(map.put("tea", "green")); }), 1);
@@ -111,7 +111,7 @@ TEST_F(DocumentDurability, EachOutermostChangeSyncsOnce) {
 }
 
 TEST_F(DocumentDurability, DeferredChangesAreSyncedByTheDestructor) {
-  std::optional<Shelf> shelf = must(Shelf::create(files_, k_path, {}, k_deferred));
+  std::optional<EntryFile> shelf = must(EntryFile::create(files_, k_path, {}, k_deferred));
   EXPECT_EQ(syncs_of([&] { must(shelf->root().put("tea", "green")); }), 0);
   EXPECT_EQ(opened().journal.transactions, 1U) << "a marker must not precede its sync";
   EXPECT_EQ(syncs_of([&] { shelf.reset(); }), 1);
@@ -129,8 +129,8 @@ TEST_F(DocumentDurability, ARawStoreNeitherSyncsItsCommitsNorMarksItsSyncs) {
 }
 
 TEST_F(DocumentDurability, AMarkerIsNoChangeForAReaderOrABackup) {
-  Shelf shelf = must(Shelf::create(files_, k_path, {}, k_deferred));
-  Shelf reader = must(Shelf::open(files_, k_path, k_reader));
+  EntryFile shelf = must(EntryFile::create(files_, k_path, {}, k_deferred));
+  EntryFile reader = must(EntryFile::open(files_, k_path, k_reader));
   must(shelf.root().put("tea", "green"));
   EXPECT_TRUE(must(reader.refresh()));
   must(files_.put("/after a power failure", bytes()));
@@ -144,7 +144,7 @@ TEST_F(DocumentDurability, AMarkerIsNoChangeForAReaderOrABackup) {
 }
 
 TEST_F(DocumentDurability, AChangeFailsIfAnOlderCopyWasWrittenOverTheIdleFile) {
-  Shelf shelf = must(Shelf::create(files_, k_path));
+  EntryFile shelf = must(EntryFile::create(files_, k_path));
   must(shelf.root().put("tea", "green"));
   const base::Bytes copy = bytes();
   must(shelf.root().put("tea", "black"));
@@ -161,12 +161,13 @@ TEST_F(DocumentDurability, SavedChangesSurviveEveryCrashAndFailingCall) {
     states.push_back(entries_of(20, fill));
   }
   states[1]["long"] = std::string(5000, 'x');
-  must(must(Shelf::create(files_, k_path, states[0])).close());
+  must(must(EntryFile::create(files_, k_path, states[0])).close());
   for (const bool defers : {false, true}) {
     const auto run = [&](io::SimulatedFileSystem& files, Promises& promises) {
       std::ignore = [&]() -> Result<void> {
-        VARVE_ASSIGN(Shelf shelf,
-                     Shelf::open(files, k_path, {.journal_budget_pages = 2, .defer_sync = defers}));
+        VARVE_ASSIGN(
+            EntryFile shelf,
+            EntryFile::open(files, k_path, {.journal_budget_pages = 2, .defer_sync = defers}));
         for (std::size_t i = 1; i < states.size(); ++i) {
           VARVE_TRY(shelf.root().set(states[i]));
           defers ? promises.complete(i) : promises.acknowledge(i);
@@ -211,7 +212,7 @@ TEST_F(DocumentDurability, ACrashWhileAWipedOlderHeaderIsReplacedIsNoDamage) {
   const Entries saved = save_in_runs(20, false);
   must(files_.rot(k_path, (1 - opened().world.slot) * k_page_bytes, base::Bytes(k_page_bytes)));
   const auto run = [](io::SimulatedFileSystem& files, Promises&) {
-    Shelf shelf = must(Shelf::open(files, k_path));
+    EntryFile shelf = must(EntryFile::open(files, k_path));
     must(shelf.root().put("later", std::string(5000, 'x')));
     must(shelf.close());
   };
@@ -284,7 +285,7 @@ TEST_F(DocumentDurability, DamageToALongHeaderGivesTheSavedValueOrARefusal) {
 
 // The flip leaves what a power failure leaves if it loses the transaction's first sector.
 TEST_F(DocumentDurability, AFlipThatZeroesATransactionsPartOfASectorIsDamage) {
-  Shelf shelf = must(Shelf::create(files_, k_path, {{"pad", "."}, {"text", "."}}));
+  EntryFile shelf = must(EntryFile::create(files_, k_path, {{"pad", "."}, {"text", "."}}));
   const auto end = [&] { return opened().journal.stop_place; };
   const auto pad = shelf.root().at("pad");
   const auto text = shelf.root().at("text");
@@ -321,9 +322,9 @@ TEST_F(DocumentDurability, NoCommandContinuesFromTheOlderHeader) {
 }
 
 TEST_F(DocumentDurability, AReaderNoticesThatTheHeaderAfterItsOwnIsLost) {
-  Shelf shelf = must(Shelf::create(files_, k_path));
+  EntryFile shelf = must(EntryFile::create(files_, k_path));
   must(shelf.root().put("tea", "green"));
-  Shelf reader = must(Shelf::open(files_, k_path, k_reader));
+  EntryFile reader = must(EntryFile::open(files_, k_path, k_reader));
   must(shelf.flush());
   must(shelf.root().put("tea", "black"));
   must(files_.rot(k_path, opened().world.slot * k_page_bytes, base::Bytes(k_page_bytes)));

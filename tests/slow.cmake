@@ -16,6 +16,7 @@ string(JOIN "|" varve_slow_tests
   "RandomFill" "RemoteEconomy" "UnknownEntries/arena" "PushdownNever" "ArenaOutbox.EveryCrash"
   "PlainLogCrashes" "^compile_fail.strict_host" "^install" "^jss.references"
   "^python.(complete|engines|scratch)" "^queue.restarts" "^queue.discards" "^repair.(busy|cloned)_backup"
+  "^feed.labels"
   "^feed.deployment" "ARunThatIsOvertakenNever" "UnprovenPages" "LargeRecords.Survive")
 
 # Of those, the ones that take 20 seconds or more at their default size. They start before the rest.

@@ -7,6 +7,7 @@
 
 #include "base/words.hpp"
 #include "record/accounts/account_options.hpp"
+#include "remote/remote_socket.hpp"
 #include "tests/remote/archive_server.hpp"
 
 namespace varve::serve::test {
@@ -122,6 +123,18 @@ TEST_F(GuardedClient, ChecksTheSocketAlsoAfterARedirect) {
   server_.tamper([&](const Asked&, Answer& answer) { answer = Answer::redirect(302, by_name_); });
   EXPECT_EQ(ask(server_.url(), {{address_.authority()}}), k_untrusted_host_reason);
   EXPECT_EQ(server_.requests(""), 2U);
+}
+
+TEST_F(GuardedClient, ChecksTheSocketOfAStreamToo) {
+  RemoteOptions options;
+  options.address_rule = std::make_shared<AddressRule>();
+  for (const std::string& origin : {by_name_, address_.origin}) {
+    const auto socket = RemoteSocket::connect(origin, options);
+    ASSERT_FALSE(socket) << origin;
+    EXPECT_EQ(socket.error().error.reason, k_untrusted_host_reason);
+  }
+  options.address_rule = std::make_shared<AddressRule>(AddressRule{{address_.authority()}});
+  EXPECT_TRUE(RemoteSocket::connect(address_.origin, options));
 }
 
 TEST_F(GuardedClient, UsesOnlyATrustedProxy) {

@@ -149,14 +149,14 @@ class Cost(unittest.TestCase):
             late = [n + 1 for n in range(count - 397, count, 40)]
             thread = [101, *range(124, 520, 40), *late]
             questions = [
-                (f"select seq from posts where uri = '{self.ROOT}'", [101], 5, 3),
+                (f"select seq from posts where uri = '{self.ROOT}'", [101], 4, 2),
                 (f"select seq from posts_log where uri = '{self.ROOT}'", [101], 4, 2),
                 (f"select seq from posts where uri in ({three})", [101, 501, 901], 10, 4),
                 (NEWEST.format(f"did = '{did(0)}'", 2), [1001, 901], 14, 3),
                 (NEWEST.format(f"reply_root_uri = '{self.ROOT}'", 2), late[:-3:-1], 30, 20),
                 (f"select seq from posts where {in_thread} order by seq", thread, 60, 20),
                 (f"select seq from accounts where did = '{did(0)}'", [3], 2, 1),
-                (f"select seq from posts where uri = '{address(0, 101)}'", [], 4, 2),
+                (f"select seq from posts where uri = '{address(0, 101)}'", [], 5, 2),
             ]
             for engine in ENGINES:
                 before = bytes_read()

@@ -303,13 +303,30 @@ def order():
             for unknown in dropped, elsewhere, "1" * 32:
                 self.assertRaises(QueueError, self.send.using(after=unknown).enqueue, "never")
         first = self.send.enqueue("first")
-        self.assertRaisesRegex(QueueError, "same transaction",
+        self.assertRaisesRegex(QueueError, "rolled back, or waits for a commit",
                                self.shop.send.using(after=first).enqueue, "too early")
         with self.session.begin_nested():
             second = self.send.using(after=[stored, first]).enqueue("second")
         self.session.commit()
         self.assertEqual(second.info().after, {stored.id: "available", first.id: "available"})
         self.assertEqual(self.stored(), {"stored", "first", "second"})
+
+    def test_an_async_session_checks_its_predecessors_too(self):
+        async def order():
+            engine = create_async_engine("sqlite+aiosqlite://")
+            async with AsyncSession(engine) as session, session.begin():
+                send = self.shop.send.using(on_commit=session)
+                first = await send.using(unique="k").aenqueue("first")
+                with self.assertRaisesRegex(QueueError, "never stored"):
+                    await send.using(after=[first, "1" * 32]).aenqueue("never")
+                second = await send.using(after=first).aenqueue("second")
+                self.assertEqual(self.stored(), set())
+            await engine.dispose()
+            self.assertEqual((await second.ainfo()).after, {first.id: "available"})
+
+        self.serve("--create")
+        asyncio.run(order())
+        self.assertEqual(self.stored(), {"first", "second"})
 
     def test_a_job_with_a_key_merges_at_the_commit(self):
         self.serve("--create")

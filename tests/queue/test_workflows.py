@@ -87,6 +87,33 @@ class Rules:
         self.assertEqual([line for line in self.order() if line not in ("hook a", "hook b")],
                          ["c", "tidy", "a", "b", "done", "last"])
 
+    def test_the_error_names_a_job_that_is_still_failed_and_a_cancelled_job_stays_so(self):
+        self.write("fail-a", "")
+        self.write("fail-b", "")
+        parts = self.shop.step.enqueue_many([("a",), ("b",)])
+        merge = self.shop.step.using(after=parts).enqueue("merge")
+        delete = self.shop.step.using(after=merge).enqueue("delete")
+        self.work()
+        named, other = sorted(parts, key=lambda one: one.id not in self.failure(delete).error)
+        os.remove("fail-a")
+        os.remove("fail-b")
+        self.assertTrue(named.retry())
+        self.assertIn(other.id, self.failure(delete).error)
+        with self.assertLogs("varve.tasks") as logged:
+            self.assertFalse(merge.retry())
+        self.assertIn(other.id, logged.output[-1])
+        self.assertEqual((delete.cancel(), other.cancel(), other.retry()), (True, False, True))
+        self.assertEqual((merge.result(PATIENCE_S), delete.state()), ("merge", "cancelled"))
+
+    def test_a_call_that_merges_extends_the_expiry(self):
+        keyed = self.shop.publish.using(unique="k")
+        first = keyed.using(expires=600).enqueue(1)
+        before = first.info().expires_at
+        self.assertEqual(keyed.using(expires=1).enqueue(1).info().expires_at, before)
+        self.assertEqual(keyed.using(expires=7200).enqueue(1).id, first.id)
+        self.assertGreater(first.info().expires_at, before + 3_600_000)
+        self.assertEqual((keyed.enqueue(1).id, first.info().expires_at), (first.id, None))
+
     def test_a_cancellation_spreads_only_downstream(self):
         first = self.shop.step.enqueue("first")
         second = self.shop.step.using(after=first).enqueue("second")
@@ -124,6 +151,7 @@ class Rules:
         self.assertRaisesRegex(ValueError, "at most 10,000", step.using,
                                after=(f"{number:032x}" for number in range(1, 10_002)))
         self.assertRaisesRegex(ValueError, "hex digits", step.using, after="first")
+        self.assertRaisesRegex(ValueError, "not all zero", step.using, after="0" * 32)
         self.assertRaises(TypeError, step.using, after=step)
         self.assertRaises(TypeError, step.using, after=first, always="no")
         self.assertRaises(ValueError, step.using(always=True).enqueue, "x")
@@ -240,7 +268,9 @@ class Commands(WithServer):
 
     def test_a_wait_for_predecessors_raises_no_alarm(self):
         first = self.shop.step.using(delay=3600).enqueue("first")
-        self.shop.tidy.using(after=first).enqueue("second")
+        second = self.shop.tidy.using(after=first).enqueue("second")
+        self.assertRaisesRegex(TimeoutError, f"waits for job {first.id}", second.result, 0)
+        self.assertIn("the job is scheduled", self.job("retry", second.id, code=64))
         summary = Peer(self).ask("summary")
         self.assertEqual((summary["counts"]["scheduled"], summary["counts"]["available"]), (2, 0))
         self.assertEqual(summary["waiting_since"], first.info().eligible_at)
@@ -296,6 +326,19 @@ class Commands(WithServer):
         self.assertIn("released 2 jobs", self.job("release", "--held"))
         self.assertEqual(third.result(PATIENCE_S), "third")
         self.assertEqual(self.notes(), {"first": 1, "second": 1, "third": 1})
+
+    def test_a_discarded_dependent_of_a_lost_job_is_held_once_it_is_retried(self):
+        first = self.shop.step.enqueue("first")
+        second = self.shop.step.using(after=first).enqueue("second")
+        first.cancel()
+        self.failure(second)
+        (report,) = self.listed("retry", "--state=discarded", "--dry-run")
+        self.assertIn("omits 1 job", report["detail"]["warning"])
+        plan = " ".join(self.repair_without(lambda line: "first" in line).split())
+        self.assertIn("held once retried", plan)
+        self.assertNotIn("--held", plan)
+        self.assertIn("has held the job", self.listed("retry", second.id)[0]["detail"]["warning"])
+        self.assertEqual(self.held(), {second.id})
 
     def test_only_its_id_releases_a_job_whose_predecessor_is_lost(self):
         first = self.shop.step.enqueue("first")

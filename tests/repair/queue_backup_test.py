@@ -171,6 +171,64 @@ class CompactedQueue(QueueTest):
         self.assertEqual(set(self.states()), {1, 3, 5, 7})
 
 
+class ExpiredPredecessor(QueueTest):
+    """The jobs 2 and 3 ended long ago, and job 5 waits for the first of them."""
+
+    def setUp(self):
+        super().setUp()
+        with self.open(retention=datetime.timedelta(hours=1)) as queue:
+            self.insert(queue, range(1, 5))
+        for number in 2, 3:
+            self.append({"type": "cancelled", "event": {
+                "at": 1001, "execution_token": None, "expected_revision": 1,
+                "job_id": job_id(number)}})
+
+    def append(self, line):
+        subprocess.run([VARVE, "append", "jobs"], text=True, capture_output=True, check=True,
+                       input=json.dumps(line))
+
+    def add_dependent(self):
+        self.varve("job", "add", "jobs", "--worker", "mail", "--id", job_id(5), "--after",
+                   job_id(2), "--always")
+
+    def test_a_salvage_takes_it_from_a_backup(self):
+        self.back_up()
+        self.add_dependent()
+        self.varve("compact", "jobs")
+        zero_snapshots(2, 2)
+        self.repair_as_recommended()
+        self.assertEqual(set(self.states()), {1, 2, 4, 5})
+
+    def test_it_is_taken_with_its_dependent_after_a_rollback(self):
+        shutil.copytree("jobs", "older")
+        self.add_dependent()
+        self.varve("backup", "jobs", "-o", "newer")
+        shutil.rmtree("jobs")
+        os.rename("older", "jobs")
+        self.varve("compact", "jobs")
+        self.assertEqual(set(self.states()), {1, 4})
+        self.varve("repair", "jobs", "--jobs-from", "newer", "--yes", code=1)
+        self.assertEqual(set(self.states()), {1, 2, 4, 5})
+
+    def test_pruning_keeps_its_last_copy(self):
+        """As after the compaction of a release that knows no dependents."""
+        shutil.copytree("jobs", "before")
+        self.add_dependent()
+        insertion = json.loads(self.varve("cat", "jobs").splitlines()[-1])["event"]
+        for has_dependent in False, True:
+            shutil.rmtree("jobs")
+            shutil.rmtree("b", ignore_errors=True)
+            shutil.copytree("before", "jobs")
+            self.back_up()
+            self.varve("compact", "jobs")
+            if has_dependent:
+                self.append({"type": "inserted", "event": {name: insertion[name] for name in (
+                    "at", "definition", "eligible_at", "expected_revision", "job_id")}})
+            subprocess.run([VARVE, "backup", "jobs", "--into", "b", "--keep-last", "1"],
+                           capture_output=True, check=True)
+            self.assertEqual(len(list(Path("b").glob("jobs-*"))), 1 + has_dependent)
+
+
 class LostInsertion(QueueTest):
     def test_a_job_that_is_listed_is_not_also_counted_as_unlisted(self):
         for version in (1, 2):

@@ -91,7 +91,8 @@ void AffectedJobs::hold_dependents(const JobTable& jobs, Holds& holds) {
       const Job& job = *edge->second;
       if (!has_hold(holds, job)) {
         holds[job.id] = job.inserted_at;
-        held_.push_back(affected_job(job.id, job.state, jobs.text(job.worker)));
+        (is_terminal(job.state) ? held_if_retried_ : held_)
+            .push_back(affected_job(job.id, job.state, jobs.text(job.worker)));
       }
       pending.push_back(job.id);
     }
@@ -112,6 +113,9 @@ std::vector<Consequence> AffectedJobs::consequences(bool holds) && {
           " will be held{}; review `varve job list STORE --held`, then use `varve job cancel` "
           "or `varve job release`",
           known == 0 ? "" : base::format(" (known to have run or been cancelled: {})", known)));
+  add_listed_jobs(
+      out, "follow_up", held_if_retried_,
+      " that had been discarded will be held once retried, because a predecessor is held or lost");
   add_repeated(out);
   add_lost(out);
   if (schedules != 0) {

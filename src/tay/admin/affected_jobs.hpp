@@ -49,6 +49,7 @@ class AffectedJobs {
   void add_lost(std::vector<Consequence>& out);
 
   Json::Array held_;
+  Json::Array held_if_retried_;
   Json::Array again_;
   Json::Array perhaps_again_;
   Json::Array vanishing_;

@@ -34,6 +34,9 @@ constexpr const char* k_stop_advice =
     "only a worker of varve.tasks with --processes can stop a plain function, and a task in a "
     "thread must check current_job().cancelled";
 
+constexpr const char* k_held_retry_warning =
+    "a repair has held the job; check it with `varve job show`, and then use `varve job release`";
+
 bool is_on_one_job(const model::JobChange& change) {
   return change.action == JobAction::add || change.action == JobAction::retry ||
          change.action == JobAction::cancel;
@@ -88,6 +91,7 @@ Result<WriteReport> change_by_requests(
   std::uint64_t count = 0;
   std::uint64_t continuing = 0;
   std::uint64_t still_running = 0;
+  std::uint64_t dependents = 0;
   std::string after;
   do {
     auto reply = ask(change.stops ? "stop_jobs"
@@ -105,6 +109,7 @@ Result<WriteReport> change_by_requests(
     count += in.integer(done);
     continuing += change.stops ? in.integer("continuing") : 0;
     still_running += in.has(k_still_running) ? in.integer(k_still_running) : 0;
+    dependents += in.has("dependents") ? in.integer("dependents") : 0;
     if (std::string warning = skipped_release_warning(in); !warning.empty()) {
       report.detail.set("warning", std::move(warning));
     }
@@ -121,6 +126,11 @@ Result<WriteReport> change_by_requests(
         .set("warning", "skipped " + model::count_of(still_running, "job") +
                             " whose function is still running after its timeout, and may yet do "
                             "its work");
+  } else if (dependents != 0) {
+    report.detail.set("warning", "the count omits " + model::count_of(dependents, "job") +
+                                     " that a predecessor has discarded; such a job runs again "
+                                     "once its failed predecessors are retried, unless you "
+                                     "cancel it first");
   }
   return report;
 }
@@ -248,6 +258,9 @@ Result<WriteReport> change_through_owner(io::FileSystem& files, const std::strin
   report.detail.set("job_id", base::to_hex(id))
       .set("state", job.text("state"))
       .set("revision", job.integer("revision"));
+  if (change.action == JobAction::retry && is_set(job, "held")) {
+    report.detail.set("warning", k_held_retry_warning);
+  }
   if (change.stops) {
     report.detail.set("function", in.text("function"));
     if (in.text("function") == "continues") {
@@ -307,6 +320,14 @@ Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& pa
   report.detail.set("job_id", base::to_hex(id))
       .set("state", to_text(engine.shown(job.job).state))
       .set("revision", engine.job(job.job).revision);
+  if (change.action == JobAction::retry) {
+    // The retry is stored, and the next server reports a list that cannot be read.
+    const auto holds = read_holds(writer.owner().root());
+    if ((holds && is_on_hold(*holds, engine.job(job.job))) ||
+        engine.has_lost_predecessor(engine.job(job.job))) {
+      report.detail.set("warning", k_held_retry_warning);
+    }
+  }
   if (change.stops && engine.job(job.job).attempted_at != k_nil) {
     report.detail.set(
         "warning",

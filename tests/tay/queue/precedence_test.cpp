@@ -105,6 +105,32 @@ TEST_F(PrecedenceTest, AFailureSpreadsInBoundedStepsAndContinuesAfterARestart) {
       "the job did not run, because job " + base::to_hex(numbered(1)) + " (mail) was cancelled");
 }
 
+// A cancellation, by which give_up() ends such a case, would keep the job from resuming.
+TEST_F(PrecedenceTest, AFullDiskOnlyDelaysTheSpreadOfAFailure) {
+  files.limit_space(1 << 20);  // only a limited disk remembers what is reserved
+  add(1);
+  ASSERT_TRUE(try_add(2, {1}, work(0, 1000)));  // whose attempts exceed the reserved space
+  add(3, {2});
+  ASSERT_TRUE(engine().writer().commit());
+  files.limit_space(0);
+  ASSERT_TRUE(engine().start(at(1)));
+  ASSERT_TRUE(engine().finish(at(1), engine().shown(at(1)).execution, Outcome::worker_failure,
+                              Failure::raised));
+  const Result<void> refused = engine().follow_predecessors();
+  ASSERT_FALSE(refused);
+  EXPECT_TRUE(io::is_out_of_space(refused.error()));
+  EXPECT_FALSE(is_terminal(engine().job(at(2)).state));
+  EXPECT_TRUE(server->round().value().empty());
+  files.limit_space(std::nullopt);
+  for (int rounds = 0; rounds < 3; ++rounds) {
+    environment.advance_ns(2 * k_minute_ns);
+    ASSERT_TRUE(server->round());
+  }
+  EXPECT_EQ(states(), "1:discarded 2:discarded 3:discarded");
+  ASSERT_TRUE(engine().retry_on_request(at(1)));
+  EXPECT_EQ(states(), "1:available 2:scheduled 3:scheduled");
+}
+
 TEST_F(PrecedenceTest, APredecessorIsKeptAsLongAsItsDependentMayRun) {
   add(1);
   add(2);

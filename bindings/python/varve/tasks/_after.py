@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from ._client import QueueError, accepted
-from ._commit import explain_absence
+from ._commit import is_unstored
 from ._handle import JobHandle
 from ._values import Message
 
@@ -20,8 +20,9 @@ def _id_of(job: object) -> str:
     job_id = job._predecessor_id() if isinstance(job, JobHandle) else getattr(job, "id", job)
     if not isinstance(job_id, str):
         raise TypeError(f"after must be the handles or ids of jobs, not {job!r}")
-    if not _ID.fullmatch(job_id.lower()):
-        raise ValueError(f"after has {job_id[:100]!r}, but the id of a job is 32 hex digits")
+    if not _ID.fullmatch(job_id.lower()) or not job_id.strip("0"):
+        raise ValueError(f"after has {job_id[:100]!r}, but the id of a job is 32 hex digits, "
+                         "not all zero")
     return job_id.lower()
 
 
@@ -45,6 +46,7 @@ def accepted_job(reply: Message) -> Message:
             raise QueueError("the job server is from Varve 0.9, and cannot make a job wait for "
                              "others; upgrade and restart it", "not_offered") from None
         named = _ID.search(str(error)) if error.reason == "unknown_job" else None
-        if named and (cause := explain_absence(named[0])):
-            error.args = (f"{cause}, or enqueue this job in the same transaction",)
+        if named and is_unstored(named[0]):
+            error.args = (f"cannot wait for job {named[0]}, which is not stored: it was rolled "
+                          "back, or waits for a commit that this job does not wait for",)
         raise

@@ -58,6 +58,11 @@ def is_aborted(driver: Any) -> bool:
     return getattr(getattr(driver, "info", None), "transaction_status", None) == _IN_ERROR
 
 
+def is_unstored(job_id: str) -> bool:
+    """Whether this process has enqueued the job for a commit, and has not stored it."""
+    return (job := _deferred.get(job_id)) is not None and not job.is_settled
+
+
 def explain_absence(job_id: str) -> str | None:
     """Why the server does not know a job, if this process has yet to store it."""
     if (job := _deferred.get(job_id)) is None or job.is_settled:

@@ -63,9 +63,17 @@ class JobHandle[R]:
         deadline, pause = time.monotonic() + seconds, _FIRST_POLL_SECONDS
         while (state := self._ask("status", awaited=True)["status"]) not in ENDED:
             if (left := deadline - time.monotonic()) <= 0:
-                raise TimeoutError(f"job {self.id} is still {state} after {seconds:g} s")
+                raise TimeoutError(f"job {self.id} is still {state} after {seconds:g} s"
+                                   + self._awaited_text())
             yield min(pause, left)
             pause = min(pause * 1.5, _LAST_POLL_SECONDS)
+
+    def _awaited_text(self) -> str:
+        if not (after := self.info().after):
+            return ""
+        first, state = next(iter(after.items()))
+        more = f", and for {len(after) - 1} more" if len(after) > 1 else ""
+        return f"; it waits for job {first}, which is {state}{more}"
 
     def state(self) -> str:
         """One of the states of docs/guide/queue.md."""
@@ -104,11 +112,14 @@ class JobHandle[R]:
         except QueueError as error:
             if error.reason != "invalid_transition":
                 raise
+            if str(error).startswith("the job did not run"):  # which its state does not show
+                log.warning("job %s is not retried: %s", self.id, error)
         return None
 
     def cancel(self, *, stop: bool = False) -> bool:
-        """Returns False if the job has completed or was discarded. A function that is already
-        running continues, but its result is ignored.
+        """Returns False if the job has completed or was discarded. A job that a predecessor has
+        discarded can be cancelled, and then does not resume. A function that is already running
+        continues, but its result is ignored.
 
         With `stop`, the worker also ends that function, even if the job was cancelled before. If it
         cannot, as in a thread, the job is cancelled, but the call logs that and returns False."""

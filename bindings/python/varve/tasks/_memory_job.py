@@ -77,19 +77,26 @@ class Details:
         self.job.state, self.job.attempt = "available", 0
         self.ended_at = self.expires_at = None
 
+    def _as_cause(self) -> str:
+        """The error of the jobs that this one stops."""
+        job = self.job
+        if job.state == "discarded" and self.failed_predecessor():
+            return job.error
+        return f"the job did not run, because job {job.id} ({job.task}) was {job.state}"
+
     def _follow_predecessors(self) -> None:
         job = self.job
         if (job.state == "discarded" and not self.always and not self.failed_predecessor()
                 and any(one.job.state not in ENDED for one in self.after)):
             self.renew()
+        if job.state == "discarded" and (cause := self.failed_predecessor()):
+            job.error = cause._as_cause()
         if job.state not in ("scheduled", "available") or not self.after:
             return
         if self.waits_for_predecessor():
             job.state = "scheduled"
         elif cause := self.failed_predecessor():
-            self.discard(cause.job.error if cause.failed_predecessor() else
-                         f"the job did not run, because job {cause.job.id} ({cause.job.task}) was "
-                         f"{cause.job.state}")
+            self.discard(cause._as_cause())
         else:
             job.state = "scheduled" if (job.scheduled_at or 0) > now_ms() else "available"
 
@@ -100,9 +107,10 @@ class Details:
         changed = [self]
         while changed:
             for one in changed.pop().dependents:
-                had_ended = one.job.state in ENDED
+                had_ended, error = one.job.state in ENDED, one.job.error
                 one._follow_predecessors()
-                if had_ended != (one.job.state in ENDED):
+                if (had_ended, error) != (one.job.state in ENDED, one.job.error):
                     changed.append(one)
-                    resumed += [one.job] if had_ended else []
+                if had_ended and one.job.state not in ENDED:
+                    resumed.append(one.job)
         return resumed

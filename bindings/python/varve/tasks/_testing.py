@@ -290,21 +290,25 @@ class MemoryQueue:
     def _enqueue(self, request: Message) -> MemoryJob:
         task, key, options = request["task"], request["unique"], request["options"]
         after = self._predecessors(request)
+        now = now_ms()
+        due = now + options["delay_ms"] if options.get("delay_ms") else options.get("run_at")
+        expires_at = (options.get("expires_at") if options.get("expires_ms") is None
+                      else max(due or 0, now) + options["expires_ms"])
         if (waiting := self._job_to_merge_with(request)) is not None:
+            kept = self._details[waiting.id]
+            if request["merges"] and kept.expires_at is not None:
+                kept.expires_at = None if expires_at is None else max(kept.expires_at, expires_at)
             return waiting
         try:
             check_value_count(task, request["args"])
         except ValueError as refusal:  # not raised, so that existing tests keep passing
             log.warning("a real queue would refuse this job: %s", refusal)
-        now = now_ms()
-        due = now + options["delay_ms"] if options.get("delay_ms") else options.get("run_at")
         job = MemoryJob(options["id"], task, request["args"], options["queue"], key, now, due,
                         "scheduled" if (due or 0) > now else "available")
         self._details[job.id] = details = Details(
             job, options["retries"] + 1, lock=options.get("lock"), after=after,
             always=options.get("always", False))
-        details.expires_at = (options.get("expires_at") if options.get("expires_ms") is None
-                              else max(due or 0, now) + options["expires_ms"])
+        details.expires_at = expires_at
         details.timeout_ms = options["timeout_ms"] if options.get("own_timeout") else None
         self.jobs.append(job)
         for one in after:
@@ -371,7 +375,8 @@ class MemoryQueue:
             raise QueueError(f"the store has no job {request['job_id']}", "unknown_job")
         (job,) = found
         function = "continues" if job.state == "executing" else "not_running"
-        if request["type"] in ("cancel", "stop") and job.state not in ENDED:
+        is_stopped = job.state == "discarded" and self._details[job.id].failed_predecessor()
+        if request["type"] in ("cancel", "stop") and (job.state not in ENDED or is_stopped):
             self._cancel(job)
         elif request["type"] == "stop" and job.state != "cancelled":
             raise QueueError(f"the job is {job.state}", "invalid_transition")

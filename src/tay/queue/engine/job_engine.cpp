@@ -497,6 +497,9 @@ Result<void> JobEngine::finish(Index index, std::uint64_t execution, Outcome out
 }
 
 Result<void> JobEngine::cancel(Index index) {
+  if (job(index).state == JobState::discarded && has_failed_predecessor(job(index))) {
+    VARVE_TRY(retry(index));  // the format cancels only a job that has not ended
+  }
   if (const JobState state = job(index).state; is_terminal(state)) {
     return bad_call("invalid_transition", "the job is " + std::string(to_text(state)) +
                                               "; a job that has ended cannot be cancelled");
@@ -510,7 +513,7 @@ Result<void> JobEngine::cancel(Index index) {
 }
 
 Result<void> JobEngine::retry(Index index) {
-  if (const JobState state = job(index).state;
+  if (const JobState state = jobs_.shown_state(job(index));
       state != JobState::retryable && state != JobState::discarded) {
     return bad_call("invalid_transition", "the job is " + std::string(to_text(state)) +
                                               "; only a retryable or discarded job can be retried");

@@ -85,6 +85,9 @@ struct JobDemand {
 // Whether the job's expiry applies, or has applied.
 bool may_expire(const Job& job, const JobTerms& terms);
 
+// When a job with this insertion and these terms expires; k_nil for never.
+std::uint64_t expiry_of(const Event& insertion, const JobTerms& terms);
+
 // The shorter of two waits, where unset means for ever.
 inline std::optional<std::uint64_t> sooner(std::optional<std::uint64_t> a,
                                            std::optional<std::uint64_t> b) {
@@ -162,8 +165,9 @@ class JobEngine {
   bool has_lost_predecessor(const Job& job) const;
   // The newest job that has not ended, and has the key of this keyed_job_id().
   std::optional<Index> newest_with_key(const Id& id) const;
-  // The job of the same key whose next run would do the work of this one.
-  Result<std::optional<Index>> job_to_merge_with(const NewJob& job) const;
+  // Returns the job of the same key whose next run does the work of this one, if there is one. It
+  // then expires no earlier than this one would have, durably and without a commit.
+  Result<std::optional<Index>> merge(const NewJob& job);
   // The number of jobs in each JobTable::shown_state().
   std::array<std::uint64_t, k_job_states> shown_states() const;
 
@@ -207,6 +211,7 @@ class JobEngine {
   std::optional<JobError> last_error(Index index) const {
     return errors_.find(job(index).id, job(index).inserted_at);
   }
+  // Also takes a job that a predecessor has discarded, so that it does not resume.
   Result<void> cancel(Index job);
   Result<void> retry(Index job);
   // The same for a program or an operator, which also resumes the job's dependents. Both refuse
@@ -376,6 +381,8 @@ class JobEngine {
   Turn turn(const Job& dependent) const;
   bool has_failed_predecessor(const Job& job) const;
   std::string cause_of_stop(const Job& dependent) const;
+  // Corrects the errors of these stopped jobs, and of those after them, if the cause has changed.
+  void restate_stops(std::vector<Id> dependents);
   bool is_being_removed(Index job) const;
   Result<void> resume_dependents();
   Result<void> stop_dependent(Index job);

@@ -79,6 +79,14 @@ std::vector<Id> JobGraph::update(const Id& predecessor, Standing now) {
   return {changed.begin(), changed.end()};
 }
 
+std::vector<Id> JobGraph::dependents_of(const Id& predecessor) const {
+  const auto found = predecessors_.find(predecessor);
+  if (found == predecessors_.end()) {
+    return {};
+  }
+  return {found->second.dependents.begin(), found->second.dependents.end()};
+}
+
 const Standings* JobGraph::find(const Id& dependent) const {
   const auto found = dependents_.find(dependent);
   return found != dependents_.end() ? &found->second : nullptr;

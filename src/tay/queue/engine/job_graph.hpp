@@ -74,6 +74,7 @@ class JobGraph {
   // Takes any job. Returns the dependents whose Standings have changed.
   std::vector<Id> update(const Id& predecessor, Standing now);
 
+  std::vector<Id> dependents_of(const Id& predecessor) const;
   bool empty() const { return dependents_.empty(); }
   // Null if it lacks the job. Valid until that is removed.
   const Standings* find(const Id& dependent) const;

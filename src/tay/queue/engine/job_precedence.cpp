@@ -3,6 +3,8 @@
 // the older jobs of their unique keys (key_table.hpp). A job that waits is in no index, so it costs
 // nothing when a job is chosen, blocks no lock, and does not expire yet.
 #include <algorithm>
+#include <iterator>
+#include <ranges>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -108,9 +110,11 @@ void JobEngine::update_waits(const Id& id, const Job* one) {
     }
   }
   if (!graph_.empty()) {
-    for (const Id& dependent : graph_.update(id, standing_of(one, runs_.is_free(id)))) {
+    std::vector<Id> changed = graph_.update(id, standing_of(one, runs_.is_free(id)));
+    for (const Id& dependent : changed) {
       review(dependent);
     }
+    restate_stops(std::move(changed));
   }
   if (one == nullptr || !one->is_dependent) {
     return;
@@ -177,7 +181,8 @@ Result<void> JobEngine::check_predecessors(const NewJob& wanted,
 
 // Names the job that has to be retried, however far up the chain it is.
 std::string JobEngine::cause_of_stop(const Job& dependent) const {
-  const std::vector<Id>& ids = jobs_.predecessors(dependent).ids;
+  // From the end, because a retry of many jobs begins with the lowest id.
+  const auto ids = jobs_.predecessors(dependent).ids | std::views::reverse;
   const auto standing_of_id = [this](const Id& id) { return standing(id); };
   auto failed = std::ranges::find(ids, Standing::discarded, standing_of_id);
   if (failed == ids.end()) {
@@ -192,6 +197,23 @@ std::string JobEngine::cause_of_stop(const Job& dependent) const {
   }
   return base::format("the job did not run, because job {} ({}) was {}", base::to_hex(cause.id),
                       jobs_.text(cause.worker), to_text(cause.state));
+}
+
+void JobEngine::restate_stops(std::vector<Id> dependents) {
+  while (!dependents.empty()) {
+    const Job& one = *jobs_.find(dependents.back());
+    dependents.pop_back();
+    if (one.state != JobState::discarded || !has_failed_predecessor(one)) {
+      continue;
+    }
+    std::optional<JobError> error = errors_.find(one.id, one.inserted_at);
+    if (std::string cause = cause_of_stop(one); error && error->message != cause) {
+      error->message = std::move(cause);
+      if (errors_.put(one, *error)) {
+        std::ranges::copy(graph_.dependents_of(one.id), std::back_inserter(dependents));
+      }
+    }
+  }
 }
 
 Result<void> JobEngine::check_retry(Index index) const {
@@ -269,16 +291,28 @@ std::optional<JobEngine::Index> JobEngine::newest_with_key(const Id& id) const {
 }
 
 // Only the newest can, or the values 10, 11 and 10 would end with 11.
-Result<std::optional<JobEngine::Index>> JobEngine::job_to_merge_with(const NewJob& wanted) const {
+Result<std::optional<JobEngine::Index>> JobEngine::merge(const NewJob& wanted) {
   const std::optional<Index> newest = newest_with_key(wanted.event.job_id);
   if (!newest || job(*newest).state == JobState::executing || is_on_hold(holds_, job(*newest)) ||
       has_expired(*newest)) {
     return std::nullopt;
   }
   VARVE_ASSIGN(const ByteSpan stored, definition(*newest));
-  const bool is_same =
-      std::ranges::equal(decode_definition(stored).value().args, wanted.event.definition.args);
-  return is_same ? newest : std::nullopt;
+  if (!std::ranges::equal(decode_definition(stored).value().args, wanted.event.definition.args)) {
+    return std::nullopt;
+  }
+  const Job& one = job(*newest);
+  JobTerms terms = terms_or_none(one);
+  if (const std::uint64_t later = expiry_of(wanted.event, wanted.terms);
+      may_expire(one, terms) && later > terms.expires_at_ms) {
+    terms.expires_at_ms = later;
+    unlist(*newest);
+    const Result<void> put = terms_->put(one.id, one.inserted_at, terms);
+    list(*newest);
+    VARVE_TRY(put);
+    VARVE_TRY(terms_->sync());
+  }
+  return newest;
 }
 
 }  // namespace varve::tay

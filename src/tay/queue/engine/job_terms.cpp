@@ -23,6 +23,13 @@ bool may_expire(const Job& job, const JobTerms& terms) {
          (job.attempted_at == k_nil || terms.has_expired);
 }
 
+std::uint64_t expiry_of(const Event& insertion, const JobTerms& terms) {
+  return terms.expires_after_ms == k_nil
+             ? terms.expires_at_ms
+             : std::min(std::max(insertion.due_at, insertion.at) + terms.expires_after_ms,
+                        k_time_max);
+}
+
 Result<void> JobEngine::load_terms() {
   VARVE_TRY(terms_->load());
   VARVE_TRY(terms_->check());
@@ -49,9 +56,8 @@ Result<void> JobEngine::load_terms() {
 
 Result<void> JobEngine::store_terms(const Event& insertion, JobTerms terms) {
   VARVE_TRY(require_store_v2("locks, expiries or a job's own timeout"));
-  if (const std::uint64_t after = std::exchange(terms.expires_after_ms, k_nil); after != k_nil) {
-    terms.expires_at_ms = std::min(std::max(insertion.due_at, insertion.at) + after, k_time_max);
-  }
+  terms.expires_at_ms = expiry_of(insertion, terms);
+  terms.expires_after_ms = k_nil;
   return terms_->put(insertion.job_id, insertion.at, terms);
 }
 

@@ -59,7 +59,7 @@ Result<Json> JobProtocol::enqueue(Request& request) {
   NewJob job = engine_.prepare(id, definition);
   job.terms = std::move(wanted.terms);
   if (merges && first == nullptr) {
-    VARVE_ASSIGN(const auto waiting, engine_.job_to_merge_with(job));
+    VARVE_ASSIGN(const auto waiting, engine_.merge(job));
     if (waiting) {
       return reply(*waiting, true);
     }

@@ -197,6 +197,12 @@ Result<Json> JobProtocol::change_jobs(Request& request) {
   std::uint64_t changed = 0;
   std::uint64_t continuing = 0;
   std::uint64_t still_running = 0;
+  // Counted first, because the retry of a predecessor resumes them.
+  const auto stopped = std::ranges::count_if(page.jobs, [&](JobEngine::Index index) {
+    const Result<void> allowed = cancels ? Result<void>() : engine_.check_retry(index);
+    return !allowed && allowed.error().reason == "invalid_transition" &&
+           has_wanted_error(engine_, page, index);
+  });
   const auto change_one = [&](JobEngine::Index index) -> Result<void> {
     if (only_count && cancels) {
       return {};
@@ -232,7 +238,8 @@ Result<Json> JobProtocol::change_jobs(Request& request) {
   if (stops) {
     reply.set("continuing", continuing);
   } else if (!cancels) {
-    reply.set(k_still_running, still_running);
+    reply.set(k_still_running, still_running)
+        .set("dependents", static_cast<std::uint64_t>(stopped));
   }
   return reply;
 }

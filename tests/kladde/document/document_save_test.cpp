@@ -209,7 +209,8 @@ void save_random_edits(std::uint64_t seed, int runs) {
   Editor editor(seed);
   Colony model;
   for (int run = 0; run < runs; ++run) {
-    auto document = must(Document<Colony>::open_evolving(files, k_path));
+    // The reader cannot signal on this file system, so a sync would free the journal that it needs.
+    auto document = must(Document<Colony>::open_evolving(files, k_path, {}, {.defer_sync = true}));
     const auto root = document.root();
     CountingFiles counted(files);
     auto reader = must(Document<Colony>::open(counted, k_path, {.read_only = true}));

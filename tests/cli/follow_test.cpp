@@ -189,7 +189,7 @@ TEST(Follow, PrintsRowsThatDoNotAscendOnce) {
                 fs::copy_options::overwrite_existing);
   const RunResult cat = run_tool({"cat", archive.string()});
   const RunResult followed =
-      run_tool({"follow", "--limit", "20", "--idle-exit", "1", archive.string()});
+      run_tool({"follow", "--allow-gap", "--limit", "20", "--idle-exit", "1", archive.string()});
   EXPECT_EQ(lines_of(cat.out).size(), 4U);
   EXPECT_EQ(followed.out, cat.out);
 }

@@ -83,7 +83,7 @@ TEST_F(Sql, APartialStatementReportsDamageAsCatDoes) {
     EXPECT_EQ(twice.exit_code, cat.exit_code);
   }
   EXPECT_EQ(ask("hurt", "select seq from log limit 1").exit_code, 0) << "what is not read";
-  EXPECT_EQ(ask("hurt", "select group_concat(seq) as s from log", "--json").out, "");
+  EXPECT_EQ(ask("hurt", "select group_concat(seq) as s from log", "--csv").out, "");
   EXPECT_THAT(ask("hurt", "select group_concat(seq) as s from log", "--partial").out,
               HasSubstr("1,3"));
   EXPECT_EQ(ask("hurt", "select group_concat(seq) as s from log", "--strict").exit_code, 2);
@@ -212,29 +212,30 @@ class SqlOfFixtures : public testing::TestWithParam<const char*> {};
 
 TEST_P(SqlOfFixtures, EqualsCatStateAndVerify) {
   std::size_t compared = 0;
-  for_each_fixture_face(GetParam(), [&](const std::string& store, const std::string& face,
-                                        const RunResult& cat) {
-    const RunResult rows =
-        run_like_cat(face, {"sql", store, "select *, line from " + face, "--json"});
-    EXPECT_EQ(rows.err, cat.err);
-    EXPECT_EQ(rows.exit_code, cat.exit_code);
-    if (cat.out.empty() && rows.out.starts_with("{\"schema\":\"varve.error/1\"")) {
-      return;  // a log that its format refuses
-    }
-    const auto records = lines_of(cat.out);
-    const auto found = lines_of(rows.out);
-    EXPECT_EQ(found.size(), records.size());
-    simdjson::dom::parser parser;
-    simdjson::dom::parser line_parser;
-    for (std::size_t i = 0; i < std::min(found.size(), records.size()); ++i) {
-      const simdjson::dom::element row = parser.parse(found[i]);
-      EXPECT_EQ(std::string_view(row["line"]), records[i]);
-      compared += compare_row(row, line_parser.parse(records[i]));
-    }
-    const RunResult count = run_real({"sql", store, "select count(*) as n from " + face, "--csv"});
-    EXPECT_EQ(count.out, "n\r\n" + std::to_string(records.size()) + "\r\n");
-    EXPECT_EQ(count.err, cat.err);
-  });
+  for_each_fixture_face(
+      GetParam(), [&](const std::string& store, const std::string& face, const RunResult& cat) {
+        const RunResult rows =
+            run_like_cat(face, {"sql", store, "select *, line from " + face, "--json"});
+        EXPECT_EQ(rows.err, cat.err);
+        EXPECT_EQ(rows.exit_code, cat.exit_code);
+        if (cat.out.empty() && rows.out.starts_with("{\"schema\":\"varve.error/1\"")) {
+          return;  // a log that its format refuses
+        }
+        const auto records = lines_of(cat.out);
+        const auto found = lines_of(rows.out);
+        EXPECT_EQ(found.size(), records.size());
+        simdjson::dom::parser parser;
+        simdjson::dom::parser line_parser;
+        for (std::size_t i = 0; i < std::min(found.size(), records.size()); ++i) {
+          const simdjson::dom::element row = parser.parse(found[i]);
+          EXPECT_EQ(std::string_view(row["line"]), records[i]);
+          compared += compare_row(row, line_parser.parse(records[i]));
+        }
+        const RunResult count =
+            run_like_cat(face, {"sql", store, "select count(*) as n from " + face, "--csv"});
+        EXPECT_EQ(count.out, "n\r\n" + std::to_string(records.size()) + "\r\n");
+        EXPECT_EQ(count.err, cat.err);
+      });
   for (const auto& entry : fs::directory_iterator(shared_path("fixtures") / GetParam())) {
     const std::string store = entry.path().string();
     const RunResult verify = run_real({"verify", "--json", store});

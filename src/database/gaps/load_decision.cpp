@@ -34,6 +34,7 @@ class LoadDecider {
     VARVE_TRY(guard_later_changes());
     VARVE_TRY(limit_new_columns());
     VARVE_TRY(note_passed_gaps());
+    VARVE_TRY(miss_gaps_of_new_table());
     if (answer != Answer::continues && takes_all_) {
       decider_.report(describe_break(load_.how));
     } else if (answer != Answer::continues) {
@@ -221,6 +222,21 @@ class LoadDecider {
     for (const auto& [gap, at, state] : passed_) {
       decider_.miss_after(since_us, gap, at);
       ledger_.note(gap, state);
+    }
+    return {};
+  }
+
+  // The other tables may have read a gap's events before the archive lost them.
+  Result<void> miss_gaps_of_new_table() {
+    if (takes_all_ || !load_.has_new_table) {
+      return {};
+    }
+    VARVE_ASSIGN(const auto first_us, first_row_us());
+    for (const auto& [gap, at, state] : passed_) {
+      if (state == GapState::kept && gap.recorded && gap.state == model::Gap::State::open &&
+          !model::awaits_recorder(gap, at)) {
+        decider_.miss_after(first_us.value_or(INT64_MIN), gap, at);
+      }
     }
     return {};
   }

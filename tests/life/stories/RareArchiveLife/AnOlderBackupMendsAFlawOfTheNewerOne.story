@@ -56,7 +56,7 @@ shows repair by fill
 56 outage
 57 record
 58 export
-59 harm: overwritten sector in seg_0000000002.jss
+59 harm: overwritten sector in varve-record.json
 60 new table
 61 seal
 62 refetch
@@ -65,9 +65,9 @@ shows repair by fill
 66 crash: power failure
 67 refetch
 68 export
-69 recover: repair by salvage; harmful repair
+69 recover
 70 record
-72 harm: flipped bit in varve-record.json
+72 harm: flipped bit in varve-gaps.jsonl
 73 export
 74 follow
 75 restore: restored
@@ -97,7 +97,7 @@ shows repair by fill
 99 follow
 100 outage
 101 export
-102 crash: power failure
+102 crash: kill
 103 new column
 104 record
 105 get

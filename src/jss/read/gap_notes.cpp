@@ -226,8 +226,8 @@ Result<void> revise_gaps(io::Directory& directory, const std::function<bool(mode
   for (const GapLine& line : read_gap_lines(list)) {
     before += line.text + '\n';
     if (model::Gap gap = line.gap; revise(gap)) {
-      std::string text = gap_line(gap);
-      after += text == gap_line(line.gap) ? line.text + '\n' : std::move(text);
+      const std::string text = gap_line(gap);
+      after += text == gap_line(line.gap) ? line.text + '\n' : text;
     }
   }
   return after == before ? Result<void>()

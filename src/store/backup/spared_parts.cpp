@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/backup/spared_parts.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <optional>
 #include <utility>

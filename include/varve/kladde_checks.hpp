@@ -18,11 +18,12 @@
 
 #include "varve/cxx23.hpp"
 #include "varve/kladde_declare.hpp"
+#include "varve/kladde_reflection.hpp"
 
 // Compilers ignore -Wswitch in system headers, which installed headers usually are. The line marker
 // makes the rest of this file an ordinary header, and the pragma allows that under -Wpedantic.
 #pragma GCC system_header
-# 26 __FILE__
+# 27 __FILE__
 
 // Accepts one type, comparator or equality that these checks refuse. It does not change the bytes
 // that a document stores. Write it outside any namespace:
@@ -265,6 +266,9 @@ void repeated_keys() {
 
 template <class T>
 void check_struct() {
+  if constexpr (!DeclaredByReflection<T>) {
+    check_no_annotations<T>();
+  }
   if constexpr (is_allowed<T> || DeclaredByReflection<T>) {
     return;
   } else if constexpr (DeclaredOutside<T>) {
@@ -283,9 +287,11 @@ void check_struct() {
 
 template <class T>
 void check_enum() {
-  if constexpr (!is_allowed<T> &&
-                requires { kladde_list_every_enumerator_or_write_VARVE_KLADDE_ALLOW(T{}); }) {
-    kladde_list_every_enumerator_or_write_VARVE_KLADDE_ALLOW(T{})(T{});
+  if constexpr (requires { kladde_list_every_enumerator_or_write_VARVE_KLADDE_ALLOW(T{}); }) {
+    check_no_annotations<T>();
+    if constexpr (!is_allowed<T>) {
+      kladde_list_every_enumerator_or_write_VARVE_KLADDE_ALLOW(T{})(T{});
+    }
   }
 }
 

@@ -254,7 +254,8 @@ struct Codec {
                   "members, write VARVE_KLADDE_DECLARE(Name, members...) outside any namespace, "
                   "with an alias for a name that has a comma. Otherwise specialise "
                   "varve::kladde::StoredAs<Name> with store() and load(), as "
-                  "varve/kladde_declare.hpp shows");
+                  "varve/kladde_declare.hpp shows. With reflection, varve::kladde::all_members "
+                  "stores a class that has constructors");
     return {};
   }
 };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Makes plain structs and enums storable in a kladde document without a macro, if the program is
-// compiled with GCC's -std=c++26 -freflection. Otherwise this file is empty.
+// compiled with GCC's -std=c++26 -freflection. Otherwise this file adds nothing.
 //
 //   enum class Theme { dark, light };
 //   struct [[=kladde::removed("colour")]] Site {
@@ -263,6 +263,28 @@ consteval std::string fault_of() {
   return "";
 }
 
+// For a type that a macro declares.
+consteval std::string ignored_annotation_of(info type) {
+  std::vector<info> entities;
+  if (is_enum_type(type)) {
+    entities = enumerators_of(type);
+    entities.push_back(type);
+  } else {
+    entities = classes_in(type);
+    for (const info owner : classes_in(type)) {
+      entities.append_range(nonstatic_data_members_of(owner, k_any_access));
+    }
+  }
+  for (const info entity : entities) {
+    if (!annotations_of_with_type(entity, ^^Annotation).empty()) {
+      return "a kladde document would ignore the annotation of `" + own_name(entity) +
+             "`, because a macro declares " + own_name(type) + "; remove the macro, or say the " +
+             "same with the macros";
+    }
+  }
+  return "";
+}
+
 consteval std::string_view lasting(const std::string& text) {
   return std::define_static_string(text);
 }
@@ -316,6 +338,13 @@ inline constexpr std::string_view renaming = lasting(renaming_of(dealias(^^T), N
 
 namespace varve::kladde::detail {
 
+template <class T>
+void check_no_annotations() {
+  static constexpr std::string_view k_fault =
+      reflection::lasting(reflection::ignored_annotation_of(dealias(^^T)));
+  static_assert(k_fault.empty(), k_fault);
+}
+
 template <reflection::PlainStruct T>
 constexpr auto kladde_declaration(About<T>) {
   static_assert(reflection::fault<T>.empty(), reflection::fault<T>);
@@ -344,5 +373,14 @@ constexpr const char* kladde_declared_removal(About<T>) {
 
 }  // namespace varve::kladde::detail
 // clang-format on
+
+#else
+
+namespace varve::kladde::detail {
+
+template <class T>
+void check_no_annotations() {}
+
+}  // namespace varve::kladde::detail
 
 #endif

@@ -25,7 +25,19 @@ REFUSED = [
     ("class B { int secret; }; struct T : B {};", "`secret` is not public"),
     ("enum class T { first, red = first };", "`red` has the value of another enumerator"),
     ("enum class T : int {};", "it has no enumerators"),
-    ("struct T { T() {} int a; };", "cannot store this type. If it is a struct"),
+    ("struct T { T() {} int a; };", "all_members stores a class that has constructors"),
+    (
+        "struct T { [[=skip]] int pin; VARVE_KLADDE_CHECKED_STRUCT(T, pin) };",
+        "would ignore the annotation of `pin`",
+    ),
+    (
+        'struct T { [[=formerly("x")]] int y; }; VARVE_KLADDE_DECLARE(T, y)',
+        "would ignore the annotation of `y`",
+    ),
+    (
+        "enum class T { on, off [[=skip]] }; VARVE_KLADDE_ENUM(T, on, off)",
+        "would ignore the annotation of `off`",
+    ),
 ]
 
 

@@ -222,7 +222,8 @@ Result<void> put_utf8(Output& out, Layout layout, std::string_view text) {
 std::unexpected<Error> unlisted_enumerator(std::string_view enum_name, const std::string& number) {
   return fail(ErrorCode::invalid_argument, k_invalid_enum,
               "the value " + number + " of the enum " + std::string(enum_name) +
-                  " is not listed in VARVE_KLADDE_ENUM");
+                  " is not a stored enumerator; declare one for it without skipping it, or for "
+                  "flags specialise StoredAs");
 }
 
 Location root_of(Heap& heap) {
@@ -234,7 +235,7 @@ Location field_of(const Location& record, std::size_t position) {
   const Heap& heap = *record.heap;
   const std::vector<TypeField>& fields = heap.table()[record.type].fields;
   if (record.fault != nullptr || position >= fields.size()) {
-    return faulty(record, "the member is not listed in VARVE_KLADDE_STRUCT");
+    return faulty(record, "the member is not stored: it is skipped, or its macro does not list it");
   }
   if (!record.steps.empty() || !heap.is_fixed(record.type)) {
     return with_step(record, {position, 0}, fields[position].type);

@@ -2,7 +2,6 @@
 #include "kladde/document/value_path.hpp"
 
 #include <algorithm>
-#include <ranges>
 
 #include "base/text_coding.hpp"
 #include "kladde/codec/layout.hpp"
@@ -35,8 +34,13 @@ class PathSearch {
       return std::nullopt;
     }
     std::string path;
-    for (const std::string& step : std::views::reverse(steps_)) {
-      path += step;
+    constexpr std::size_t k_shown_steps = 16;  // at either end
+    for (std::size_t left = steps_.size(); left-- > 0;) {
+      if (left < k_shown_steps || steps_.size() - left <= k_shown_steps) {
+        path += steps_[left];
+      } else if (left == k_shown_steps) {
+        path += "/...";
+      }
     }
     return path;
   }

@@ -65,7 +65,9 @@ inline Former former_of(Heap& heap, base::ByteSpan bytes, bool packed, unsigned 
 // that it has. Each level compares what lies below it again, and cannot change to a new stack.
 inline bool merges_at(unsigned depth) {
   constexpr unsigned k_max_merged_depth = 256;
-  return depth < k_max_merged_depth && !needs_new_stack(depth);
+  // A level of merging takes several times the stack of one of encoding, so it is checked sooner.
+  constexpr unsigned k_max_unchecked_depth = 6;
+  return depth <= k_max_unchecked_depth || (depth < k_max_merged_depth && !is_stack_low());
 }
 struct FormerContent {
   Id id = 0;  // 0 if the container is empty or stored in place

@@ -82,7 +82,8 @@ TEST_F(DocumentMatching, ARenameARemovalAndANarrowingLeaveTheFileUnchanged) {
   EXPECT_EQ(renamed.path, k_path);
   EXPECT_EQ(renamed.message,
             "/*/price is in the file, but the program has no such field; declare it with "
-            "VARVE_KLADDE_RENAMED or VARVE_KLADDE_REMOVED for open_evolving, or convert the value "
+            "VARVE_KLADDE_RENAMED or VARVE_KLADDE_REMOVED for open_evolving (with reflection, the "
+            "annotation `formerly` or `removed`), or convert the value "
             "in a step of Migrations; if a newer program wrote the file, use "
             "that program");
   EXPECT_THAT(refusal(Migrations<std::vector<Priced<int>>>()).message, StartsWith("/*/note is in"));

@@ -223,6 +223,7 @@ TEST(DocumentProperty, EachValueIsRefusedOrComesBackEqual) {
       EXPECT_THAT(done.error().message,
                   ::testing::AnyOf(::testing::StartsWith("/flat/numbers/11: "),
                                    ::testing::StartsWith("/tree/")));
+      EXPECT_LT(done.error().message.size(), 500U);
     }
     expect_value(document, saved);
     if (seed % 3 != 0) {

@@ -384,7 +384,8 @@ TEST(Containers, ReferencesThroughEnumsAndPackedVectorsAreChecked) {
   const Error unlisted = bed.field(&Bed::soil).set(static_cast<Soil>(7)).error();
   EXPECT_EQ(unlisted.reason, "enum");
   EXPECT_EQ(unlisted.message,
-            "/far/1/bed/soil: the value 7 of the enum Soil is not listed in VARVE_KLADDE_ENUM");
+            "/far/1/bed/soil: the value 7 of the enum Soil is not a stored enumerator; declare one "
+            "for it without skipping it, or for flags specialise StoredAs");
   must(bed.field(&Bed::use).set(Fallow{}));
   EXPECT_FALSE(crop.append("!"));
   must(far.insert(0, shelf));

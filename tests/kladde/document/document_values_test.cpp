@@ -96,7 +96,11 @@ struct Machine {
   std::variant<int, Cartridge> cartridge;
   VARVE_KLADDE_CHECKED_STRUCT(Machine, memory, banks, slots, cartridge)
 };
-struct LaterMachine : Machine {
+struct LaterMachine {
+  Memory memory{};
+  std::vector<Memory> banks;
+  std::map<int, Memory> slots;
+  std::variant<int, Cartridge> cartridge;
   int model = 2;
   VARVE_KLADDE_CHECKED_STRUCT(LaterMachine, memory, banks, slots, cartridge, model)
 };

@@ -314,7 +314,8 @@ class TypeMatcher {
     if (types_.change_of(pair.declared, FieldChange::Kind::removed, field.name) == nullptr) {
       return refuse_unmatched(
           "field", field.name, declared,
-          "declare it with VARVE_KLADDE_RENAMED or VARVE_KLADDE_REMOVED for open_evolving");
+          "declare it with VARVE_KLADDE_RENAMED or VARVE_KLADDE_REMOVED for open_evolving (with "
+          "reflection, the annotation `formerly` or `removed`)");
     }
     if (!is_declarable(stored_, field.type)) {
       return refuse(field.name, "has a type that no document declares", "keep the file as it is");

@@ -128,9 +128,12 @@ Result<LostCount> compare_lost_count(const LostHeader& lost, PageReader& pages,
                                      const World& world) {
   RecordCount shown =
       decode_record_count(world.slots.slot[world.slot], world.slots.bytes[world.slot]);
-  const RecordCount folded = lost.mended ? decode_record_count(lost.mended->slot, lost.mended->page)
-                                         : decode_record_count(lost.as_it_stands, lost.bytes);
-  if (lost.epoch() != world.header.epoch + 1 || folded.since_epoch != shown.since_epoch) {
+  const Slot& slot = lost.mended ? lost.mended->slot : lost.as_it_stands;
+  const RecordCount folded =
+      decode_record_count(slot, lost.mended ? lost.mended->page : lost.bytes);
+  const bool has_count = folded.since_epoch != slot.header.epoch;
+  if (!has_count || lost.epoch() != world.header.epoch + 1 ||
+      folded.since_epoch != shown.since_epoch) {
     return LostCount::unknown;
   }
   JournalWalker walker(pages, world.header.epoch + 1, world.header.journal_pointer,
@@ -151,6 +154,10 @@ bool is_document(const World& world) { return !world.has_spans && is_typed(world
 bool may_be_torn(const LostHeader& lost, const World& world) {
   if (lost.is_wiped()) {
     return world.header.epoch == 0;
+  }
+  // The first sector is that of the old header or of the new one, so the length in it is valid.
+  if (lost.as_it_stands.status == SlotStatus::content_size && !lost.mended) {
+    return false;
   }
   // A tear seldom differs in just one byte. Varve's files have other evidence, so that even such a
   // tear can open, but those of other writers have neither counts nor sync markers.

@@ -256,6 +256,21 @@ TEST_F(DocumentDurability, EveryBitGivesTheSavedValueOrARefusal) {
   }
 }
 
+// No checksum corrects two bytes, and some of them keep the header from being decoded at all.
+TEST_F(DocumentDurability, TwoCorruptBytesOfAShortHeaderGiveTheSavedValueOrARefusal) {
+  for (const bool closes : {true, false}) {
+    const Entries saved = save_in_runs(2, closes);
+    const std::size_t header = opened().world.slot * k_page_bytes;
+    for (std::size_t at = header; at < header + 511 && !HasFailure(); ++at) {
+      SCOPED_TRACE((closes ? "closed, byte " : "killed, byte ") + std::to_string(at));
+      base::Bytes damaged = bytes();
+      damaged[at] = ~damaged[at];
+      damaged[at + 1] = ~damaged[at + 1];
+      expect_saved_or_refused(damaged, saved);
+    }
+  }
+}
+
 // A crash could tear such a header, so only its count or a sync marker shows the damage.
 TEST_F(DocumentDurability, DamageToALongHeaderGivesTheSavedValueOrARefusal) {
   constexpr std::size_t k_bit_step = 53;

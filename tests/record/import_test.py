@@ -90,10 +90,18 @@ class Imports(RecordTest):
                       options=("--set-aside", self.directory / f"{name}.bad"))
             self.assertEqual(rows(self.directory / f"sorted-{name}"), rows(self.directory / name))
 
+    def test_takes_the_files_of_cat_in_order_too(self):
+        self.load(stream(30), archive=self.source)
+        lines = varve("cat", self.source).stdout.splitlines()
+        self.load(lines[20:], lines[:10], lines[10:20])
+        self.assertEqual(rows(self.copy), rows(self.source))
+        self.assertNotIn("resume from there", self.load(lines[:10], code=64)["log"])
+
     def test_fails_at_an_event_that_its_seq_excludes(self):
         lines = [line(n, cursor=n) for n in range(1, 5)]
         self.load(lines[2:])
-        self.assertIn("line 1: the store lacks this event", self.load(lines, code=64)["log"])
+        said = self.load(lines, code=64)["log"]
+        self.assertRegex(said, "(?s)line 1: the store lacks this event.*after a higher seq")
         report = self.load(lines, options=("--set-aside", self.directory / "late.jsonl"))
         self.assertEqual((report["skipped"], report["set_aside"]), (2, 2))
 

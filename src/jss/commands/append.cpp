@@ -57,10 +57,9 @@ class LineAppender final : public Appender, public BlockGroups {
   std::uint64_t skipped_lines() const override { return skipped_; }
   model::BulkAppender* bulk_appender() override { return this; }
   std::optional<model::StreamPosition> position_of(std::string_view line) const override {
-    StreamLineParser parser(StreamLineParser::UnknownKeys::ignore);
-    const auto event =
-        parser.recognizes(line) ? parser.take().value_or(std::nullopt) : std::nullopt;
-    if (!event) {
+    AnyLineParser parser(StreamLineParser::UnknownKeys::ignore);
+    const auto event = parser.parse(line, 0).value_or(std::nullopt);
+    if (!event || (event->seq == 0 && !parser.reads_stream())) {
       return std::nullopt;
     }
     return model::StreamPosition{event->seq, event->witnessed_at};
@@ -176,7 +175,7 @@ class LineAppender final : public Appender, public BlockGroups {
       if (was_removed) {
         return skip("a compaction or retention may have removed this event from the store");
       }
-      return fail(ErrorCode::invalid_argument, "line",
+      return fail(ErrorCode::invalid_argument, "seq-passed",
                   "the store lacks this event, but is past its seq; append all files to a new "
                   "archive in one command");
     }

@@ -102,7 +102,8 @@ Result<void> Feed::refuse(std::string_view document, Error error) {
         "lines=True)";
   }
   if (settings_.offers_set_aside &&
-      (error.reason == "line" || error.reason == "FieldTooLong" || error.reason == "InvalidKind")) {
+      (error.reason == "line" || error.reason == "FieldTooLong" || error.reason == "InvalidKind" ||
+       error.reason == "seq-passed")) {
     if (settings_.set_aside != nullptr) {
       return settings_.set_aside->add(*next_.path, next_.place, error, document);
     }

@@ -11,8 +11,9 @@
 
 namespace varve::cli {
 
-// Sorts regular files by their first events. A file that does not begin with an event of a stream
-// stays after the one before it, so other input keeps its order. It leaves errors to the append.
+// Sorts regular files by their first events. A file that does not begin with an event that has a
+// position stays after the one before it, so other input keeps its order. It leaves errors to the
+// append.
 void sort_by_first_event(std::vector<std::string>& paths, const model::BulkAppender& appender,
                          std::uint64_t max_line_bytes);
 

@@ -110,11 +110,14 @@ void say_result(Session& session, const Target& target, const Appender& appender
                        : base::format("{} durable", terminal::grouped(feed.durable()))));
 }
 
-enum class AppendStop : std::uint8_t { refused_input, failed_write, other };
+enum class AppendStop : std::uint8_t { refused_input, passed_seq, failed_write, other };
 
 AppendStop stop_at_error(const Error& error, bool is_closed) {
   if (!is_closed) {
     return AppendStop::failed_write;
+  }
+  if (error.reason == "seq" || error.reason == "seq-passed") {
+    return AppendStop::passed_seq;
   }
   return error.code == ErrorCode::invalid_argument ? AppendStop::refused_input : AppendStop::other;
 }
@@ -122,6 +125,9 @@ AppendStop stop_at_error(const Error& error, bool is_closed) {
 std::string_view resume_advice(const Feed& feed, AppendStop stop) {
   if (stop == AppendStop::failed_write && feed.in_doubt() != 0) {
     return "may not be kept; check the store's last record";
+  }
+  if (stop == AppendStop::passed_seq) {
+    return "was not kept; the store cannot take it after a higher seq";
   }
   return stop == AppendStop::refused_input
              ? "was not kept; correct the input, and resume from there"
@@ -204,9 +210,8 @@ Result<int> append(Session& session, const std::string& path) {
   }
   if (set_aside && set_aside->lines() != 0) {
     report.detail.set("set_aside", set_aside->lines());
-    session.warn_once(base::format("set aside {} in {}",
-                                   terminal::counted(set_aside->lines(), "invalid line"),
-                                   set_aside->path()));
+    session.warn_once(base::format(
+        "set aside {} in {}", terminal::counted(set_aside->lines(), "line"), set_aside->path()));
   }
   if (!unknown.empty()) {
     report.detail.set("possibly_stale", Json::Array(unknown.begin(), unknown.end()));

@@ -85,15 +85,17 @@ Result<void> FollowedLabels::open(const LabelState& state) {
 }
 
 Result<void> FollowedLabels::choose(LabelState& state) {
-  if (!options_.labelers.empty()) {
-    state[k_choice_state] = base::join(options_.labelers, " ");
+  const auto stored = base::split_words(state[k_choice_state]);
+  const std::set<std::string> choice =
+      combine_labelers({stored.begin(), stored.end()}, options_.labelers);
+  state[k_choice_state] = base::join(choice, " ");
+  if (choice.empty()) {
+    state.erase(k_choice_state);
   }
-  const auto stored_choice = state.find(k_choice_state);
-  const auto choice = base::split_words(stored_choice != state.end() ? stored_choice->second : "");
   std::vector<std::string> collections;
   std::ranges::transform(layout_.tables, std::back_inserter(collections), &Table::collection);
   for (const ChosenLabeler& labeler :
-       choose_labelers({choice.begin(), choice.end()}, collections, options_.is_on_bluesky)) {
+       choose_labelers(choice, collections, options_.is_on_bluesky)) {
     const bool is_bluesky = labeler.did == k_bluesky_labeler;
     const auto line = state.extract(labeler.did);
     std::optional<Progress> progress =
@@ -115,6 +117,11 @@ Result<void> FollowedLabels::choose(LabelState& state) {
       VARVE_TRY(labels_.remove(LabelTable::is_from(labeler.did) +
                                " and uri not like 'at://%/app.bsky.%' and uri not like "
                                "'at://%/chat.bsky.%' and uri not like 'at://%/com.atproto.%'"));
+    }
+    if (labeler.is_named && !options_.labelers.empty() &&
+        !options_.labelers.contains(labeler.did)) {
+      observer_.say(base::format("still following {}; to end that, pass --drop-labeler {}",
+                                 labeler_in_words(labeler.did), labeler.did));
     }
     progress->labeler = labeler;
     labelers_[labeler.did] = *progress;

@@ -25,8 +25,13 @@ constexpr const char* k_unlisted_src = "--did-file";
 // A fetch for an account that returns may begin this much too early.
 constexpr std::int64_t k_list_note_interval_us = 60'000'000;
 
+// An archive can have any text as a DID, and varve_labels refuses those that are none.
 bool can_be_labeled(std::string_view did) {
-  return did.starts_with("did:") && did.size() < k_max_indexed_key_bytes;
+  constexpr std::string_view k_scheme = "did:";
+  const std::size_t colon = did.find_first_not_of("abcdefghijklmnopqrstuvwxyz", k_scheme.size());
+  return did.starts_with(k_scheme) && did.size() < k_max_indexed_key_bytes &&
+         colon > k_scheme.size() && colon < did.size() - 1 && did[colon] == ':' &&
+         std::ranges::all_of(did, [](char c) { return c > ' ' && c <= '~' && c != '/'; });
 }
 
 }  // namespace

@@ -23,15 +23,18 @@ namespace {
 constexpr std::size_t k_max_labeler_did_bytes = 300;
 
 Result<void> check_labeler(const std::string& value) {
-  const bool is_labeler = (value.starts_with("did:plc:") || value.starts_with("did:web:")) &&
-                          jss::is_did(value) && value.size() <= k_max_labeler_did_bytes;
+  const bool is_dropped = value.starts_with(database::k_dropped_labeler);
+  const std::string did = value.substr(is_dropped ? 1 : 0);
+  const bool is_labeler = (did.starts_with("did:plc:") || did.starts_with("did:web:")) &&
+                          jss::is_did(did) && did.size() <= k_max_labeler_did_bytes;
   if (is_labeler || value == database::k_no_default_labeler ||
       value == database::k_default_labeler) {
     return {};
   }
   return fail(ErrorCode::invalid_argument, "labeler",
-              base::format("--labeler '{}': expected a did:plc or a did:web, none, or default{}",
-                           serve::shown_address(value), jss::handle_advice(value)));
+              base::format("{} '{}': expected a did:plc or a did:web{}{}",
+                           is_dropped ? "--drop-labeler" : "--labeler", serve::shown_address(did),
+                           is_dropped ? "" : ", none, or default", jss::handle_advice(did)));
 }
 
 }  // namespace
@@ -40,6 +43,10 @@ Result<void> choose_labels(FeedOptions& options, const std::vector<std::string>&
                            serve::AccountOptions hosts) {
   for (const std::string& value : labelers) {
     VARVE_TRY(check_labeler(value));
+    if (std::ranges::count(labelers, database::k_dropped_labeler + value) != 0) {
+      return fail(ErrorCode::invalid_argument, "labeler",
+                  "pass either --labeler or --drop-labeler for " + value);
+    }
   }
   std::set<std::string>& chosen = options.database.labelers;
   chosen = {labelers.begin(), labelers.end()};

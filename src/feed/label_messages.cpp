@@ -99,6 +99,7 @@ bool is_label_subject(std::string_view uri) {
   }
   // In a request, an asterisk is a wildcard.
   return uri == did || (uri.starts_with("at://") && std::ranges::count(uri, '/') == 4 &&
+                        !database::collection_of_subject(uri).empty() && !uri.ends_with('/') &&
                         serve::is_visible_ascii(uri) && !uri.contains('*'));
 }
 

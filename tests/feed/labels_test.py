@@ -40,7 +40,11 @@ class AnyDatabase(AnyLabeler):
             self.feed(*app)
             self.assertEqual(self.values("select count(*) from active_note"), [2])
             self.assertEqual(self.values("select count(*) from authors"), [2])
-        for mistake in (ban.replace(self.bob.did, "bob.example.org"),
+        did, uri = self.bob.did, f"at://{self.bob.did}/{NOTE}/a"
+        subjects = ["bob.example.org", did + " ", did + "\n", did + "\u00a0", did.upper(),
+                    did + "/", uri + "/", uri + " ", uri[:-1], uri.replace(NOTE, ""),
+                    f"at://{did}"]
+        for mistake in (*(ban.replace(did, subject) for subject in subjects),
                         ban + "; update varve_labels set expires_at = 1900000000"):
             with self.assertRaisesRegex(Exception, "uri_is_a_did|expires_at"):
                 self.db.run(mistake)
@@ -140,7 +144,8 @@ class Sqlite(AnyDatabase, Moderated):
         whole = message({"seq": 1, "labels": [lift]})
         for entry in [b"", whole[:-1], whole + b"\0", message({"labels": [lift]}),
                       message({"seq": 1, "labels": [lift]}, "#other"), lift | {"neg": "yes"},
-                      lift | {"cts": "today"}, lift | {"src": 5}, lift | {"neg": False, "exp": 0}]:
+                      lift | {"cts": "today"}, lift | {"src": 5}, lift | {"neg": False, "exp": 0},
+                      lift | {"neg": False, "uri": f"at://{self.ada.did}//"}]:
             labeler.emit(entry)
         labeler.label(self.bob.did)
         self.assertEqual(self.feed().count("malformed"), 1)
@@ -161,8 +166,18 @@ class Sqlite(AnyDatabase, Moderated):
         self.assertIn(LABELER, (self.archive / "varve-labels.jsonl").read_text())
         self.assertIn("handle", self.feed("--labeler", "moderation.example.org", code=64))
         self.changes()
-        self.assertIn("no longer following", self.feed("--labeler", "none"))
-        self.assertEqual(self.changes(), [("create", "banned", False)])
+        mistyped = LABELER[:-1] + "5"
+        for more in (), ("--labeler", "none"):
+            said = self.feed("--labeler", mistyped, *more, code=75)
+            self.assertIn(f"pass --drop-labeler {LABELER}", said)
+        self.feed("--drop-labeler", mistyped, "--labeler", mistyped, code=64)
+        self.feed("--drop-labeler", mistyped, "--labeler", "default")
+        self.assertEqual((self.shown(), self.changes()), (["shown"], []))
+        for end in ("--drop-labeler", LABELER), ("--labeler", "none"):
+            self.assertIn("no longer following", self.feed(*end))
+            self.assertEqual(self.changes(), [("create", "banned", False)])
+            self.feed("--labeler", LABELER)
+            self.assertEqual(self.changes(), [("delete", "banned", False)])
 
     def test_a_restored_database_gets_the_later_labels_from_the_archive(self):
         labeler, uri = self.label_one_of_two()
@@ -255,7 +270,7 @@ class Sqlite(AnyDatabase, Moderated):
         self.lexicon(NOTE, {"text": TEXT})
         # On loopback, the default is not followed, and keeps what it has.
         for more, kept in ((), subjects), (("--app", self.lexicons, "--table", "*"), subjects[:1]):
-            self.feed("--labeler", "default", *more)
+            self.feed("--drop-labeler", BLUESKY, *more)
             self.assertEqual(self.values("select uri from varve_labels order by 1"), kept)
         self.assertEqual(labeler.peers, [])
 

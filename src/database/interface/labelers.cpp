@@ -17,12 +17,29 @@ bool ChosenLabeler::applies_to(std::string_view uri) const {
   return applies_to_accounts || model::is_bluesky_type(collection_of_subject(uri));
 }
 
+std::set<std::string> combine_labelers(std::set<std::string> stored,
+                                       const std::set<std::string>& given) {
+  if (given == std::set<std::string>{k_no_default_labeler}) {
+    return given;
+  }
+  for (const std::string& value : given) {
+    if (value.starts_with(k_dropped_labeler)) {
+      stored.erase(value.substr(1));
+    } else if (value == k_default_labeler) {
+      stored.erase(k_no_default_labeler);
+    } else {
+      stored.insert(value);
+    }
+  }
+  return stored;
+}
+
 std::vector<ChosenLabeler> choose_labelers(const std::set<std::string>& choice,
                                            std::span<const std::string> collections,
                                            bool is_on_bluesky) {
   std::vector<ChosenLabeler> chosen;
   for (const std::string& value : choice) {
-    if (value != k_no_default_labeler && value != k_default_labeler) {
+    if (value.starts_with("did:")) {
       chosen.push_back({.did = value, .is_named = true});
     }
   }

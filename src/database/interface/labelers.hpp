@@ -17,9 +17,16 @@
 namespace varve::database {
 
 inline constexpr const char* k_bluesky_labeler = "did:plc:ar7c4by46qjdydhdevvrndac";
-// The values of --labeler that are not a DID. The second only replaces a stored choice.
+// The values of --labeler that are not a DID. The second only ends a stored `none`.
 inline constexpr const char* k_no_default_labeler = "none";
 inline constexpr const char* k_default_labeler = "default";
+// Among those values, it precedes each DID of --drop-labeler.
+inline constexpr const char* k_dropped_labeler = "-";
+
+// The choice that follows the stored one. Omitting or mistyping a DID never removes a labeler,
+// because that would lift its bans. Only --drop-labeler does, and `none` without any DID.
+std::set<std::string> combine_labelers(std::set<std::string> stored,
+                                       const std::set<std::string>& given);
 
 struct ChosenLabeler {
   std::string did;

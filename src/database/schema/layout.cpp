@@ -314,16 +314,22 @@ Result<bool> DatabaseLayout::prepare_own(Database& database, std::string_view na
 }
 
 Result<void> DatabaseLayout::prepare_labels(Database& database) const {
-  // A ban of a handle would hide nothing, and one with a time in seconds would end at once.
+  // A ban of a handle, or of a DID with a stray character, would hide nothing. One with a time in
+  // seconds would end at once.
   constexpr std::int64_t k_min_expiry_us = 1'000'000'000'000'000;
   const SqlDialect& dialect = database.dialect();
+  const char* const is_subject =
+      dialect.replaces_views
+          ? "uri ~ '^(did:[a-z]+:[!-.0-~]+|at://did:[a-z]+:[!-.0-~]+/[!-.0-~]+/[!-.0-~]+)$'"
+          : "uri not glob '*[^!-~]*' and (uri glob 'did:[a-z]*:?*' and uri not glob '*/*' or uri "
+            "glob 'at://did:[a-z]*:?*/?*/?*' and uri not glob '*/*/*/*/*/*')";
   const std::string columns = base::format(
-      "src text not null, uri text not null constraint uri_is_a_did_or_a_record check (uri like "
-      "'did:%' or uri like 'at://did:%/%/%'), val text not null default '', expires_at {0} "
+      "src text not null, uri text not null constraint uri_is_a_did_or_a_record check ({3}), "
+      "val text not null default '', expires_at {0} "
       "constraint expires_at_is_in_microseconds check (expires_at between {1} and {2}), "
       "noted_at {0}, primary key (uri, src, val)",
       dialect.type(SqlType::time), base::format_runtime(dialect.time_of, k_min_expiry_us),
-      base::format_runtime(dialect.time_of, 1000 * k_min_expiry_us));
+      base::format_runtime(dialect.time_of, 1000 * k_min_expiry_us), is_subject);
   VARVE_ASSIGN(const bool is_new, prepare_own(database, k_labels_table, columns,
                                               "(expires_at) where expires_at is not null"));
   if (!is_new) {

@@ -11,6 +11,7 @@
 #include "cli/interrupt.hpp"
 #include "cli/open.hpp"
 #include "cli/remote_session.hpp"
+#include "database/interface/labelers.hpp"
 #include "feed/label_keeper.hpp"
 #include "model/table_names.hpp"
 #include "model/table_options.hpp"
@@ -189,7 +190,11 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
   VARVE_ASSIGN(options.remote, serve::remote_options(credential_options(session)));
   VARVE_ASSIGN(options.database, table_options(session.arguments()));
   options.database.keeps_changes = session.has("changes");
-  VARVE_TRY(feed::choose_labels(options, session.arguments().values("labeler"), hosts));
+  std::vector<std::string> labelers = session.arguments().values("labeler");
+  for (const std::string& did : session.arguments().values("drop-labeler")) {
+    labelers.push_back(database::k_dropped_labeler + did);
+  }
+  VARVE_TRY(feed::choose_labels(options, labelers, hosts));
   VARVE_TRY(read_destination(session, options));
   VARVE_ASSIGN(const Format* const format, archive_format(session));
   VARVE_ASSIGN(const Target target, target_of(session, *format, options.archive));
@@ -307,6 +312,8 @@ std::vector<Option> options_of_feed() {
        "also hide what this moderation service takes down; none: not even Bluesky's, which is the "
        "default for its own tables (stored)",
        0, true},
+      {"drop-labeler", "DID",
+       "stop following a service that --labeler has named, and lift its bans", 0, true},
       {"prefix", "TEXT", "put this before the name of every table and view"},
       {"archive", "DIR", "the archive (default: the SQLite file's path plus .archive)"},
       {"keep", "DURATION|SIZE",

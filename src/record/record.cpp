@@ -31,8 +31,8 @@ void warn_of_dropped_deletions(const jss::RowFilter& filter, const RecordOptions
   };
   if (!wants(jss::Kind::account)) {
     options.notify(
-        "warning: the filter drops account deletions, so the records of deleted accounts stay in "
-        "the archive; " +
+        "warning: the filter drops account deletions and takedowns, so the records of those "
+        "accounts stay in the archive, and the live tables cannot omit them; " +
         remedy("add --kind account --kind sync"));
   }
   if (!wants(jss::Kind::remove)) {

@@ -50,9 +50,9 @@ class CompletenessGuard final : public BatchSink, public FindingSink {
     }
     if (finding.kind == model::k_no_deletions_kind) {
       return fail(ErrorCode::invalid_argument, finding.code,
-                  "the live records are not known, because the recorder drops deletes; read the "
-                  "log or one of its tables, such as posts_log; --partial takes every record for "
-                  "live",
+                  finding.message +
+                      "; read the whole log or one of its tables, such as posts_log; "
+                      "--partial takes those records for live",
                   place_in_store(store_, ""))
           .error();
     }
@@ -111,13 +111,15 @@ Result<ScanSummary> scan_completely(StoreView& view, const std::string& store,
 }
 
 Error with_option_names(Error error, const OptionNames& names) {
-  for (const auto& [advice, name] :
-       {std::pair(std::string_view("; --partial"), names.partial),
-        std::pair(std::string_view("; --allow-gap"), names.allow_gap)}) {
-    if (const std::size_t at = error.message.rfind(advice); at != std::string::npos) {
-      error.message.replace(at, advice.size(), base::format("; {}", name));
+  const auto rename = [&](std::string_view lead, std::string_view option, std::string_view name) {
+    const std::size_t at = error.message.rfind(base::format("{}{}", lead, option));
+    if (at != std::string::npos) {
+      error.message.replace(at + lead.size(), option.size(), name);
     }
-  }
+  };
+  rename("; ", "--partial", names.partial);
+  rename("; ", "--allow-gap", names.allow_gap);
+  rename("; pass ", "--allow-gap", names.allow_gap);
   return error;
 }
 

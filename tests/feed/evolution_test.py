@@ -425,6 +425,11 @@ class AnyDatabase:
             query = f"select count(*) from play where reply_parent_uri = '{uri}'"
             counted = varve("sql", self.archive, "--csv", query, *options)
             self.assertEqual(counted.stdout.split()[1], "1")
+        # Release 0.9 leaves this behind after an edit of the record.
+        self.db.run("update play set reply_parent_uri = null")
+        self.db.run("delete from varve_columns where definition like ' formats %'")
+        self.feed()
+        self.assertEqual(self.values("select reply_parent_uri from active_play"), [uri])
         self.lexicon(PLAY, {})
         self.ada.put(PLAY, "b", {"reply": reply})
         self.feed()

@@ -92,6 +92,9 @@ NO_SEGMENT = copy_of(ARCHIVE)
 OWN_GAP = copy_of(NO_SEGMENT)
 run("repair", OWN_GAP, "--yes", code=1)
 SOURCE_GAP = with_source_gap(ARCHIVE)
+LOST_START = copy_of(ARCHIVE)
+segments(LOST_START)[0].unlink()
+(LOST_START / "varve-gaps.jsonl").write_text('{"first":1,"last":10,"origin":"lost_start"}\n')
 LOG = three_records(
     ["--as", "log"], lambda at, word: run("append", "--lines", at, text=word + "\n")
 )
@@ -110,6 +113,7 @@ INCOMPLETE = {
     "a corrupt block": (BAD_BLOCK, ARCHIVE, ARCHIVE_TABLES),
     "a missing segment": (NO_SEGMENT, ARCHIVE, ("log", "posts")),
     "a repair's gap": (OWN_GAP, ARCHIVE, ARCHIVE_TABLES),
+    "a gap before the first segment": (LOST_START, ARCHIVE, ("log", "posts")),
     "a source's gap": (SOURCE_GAP, None, ("log", "posts")),
     "a log": (flipped(LOG, b"second"), LOG, ("log",)),
     "a queue": (flipped(QUEUE, b"second"), QUEUE, ("log", "state")),
@@ -268,6 +272,11 @@ class EveryReader(unittest.TestCase):
                             rows = read(path, table)
                         except FAILURES as error:
                             self.assertRegex(str(error), "allow.gap" if "gap" in fault else ADVICE)
+                            self.assertNotRegex(str(error), r"varve repair \S*\.jss|state --partial")
+                            if name.startswith("Python"):
+                                self.assertNotRegex(str(error), "--partial|--allow-gap")
+                            if "gap" in fault:
+                                self.assertNotIn("varve repair", str(error))
                         else:
                             self.assertIn(rows, (None, complete))
 
@@ -294,15 +303,16 @@ class EveryReader(unittest.TestCase):
     def test_job_list_fails_on_a_damaged_queue(self):
         self.assertEqual(run("job", "list", INCOMPLETE["a queue"][0], code=2).stdout, "")
 
-    def test_live_records_are_unknown_if_the_recorder_drops_deletes(self):
-        path = scratch() / "creates"
+    def test_live_records_are_unknown_if_the_recorder_drops_deletes_or_statuses(self):
+        path, commits = scratch() / "creates", scratch() / "commits"
         serve = [VARVE, "serve", ARCHIVE, "--listen", "127.0.0.1:0"]
         with subprocess.Popen(serve, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as server:
             try:
                 url = next(
                     filter(None, (re.search(rb"http://[\d.:]+", one) for one in server.stdout))
                 )
-                run("record", url[0].decode(), path, "--kind", "create", "--from", 1, "--limit", 60)
+                for to, kind in (path, "create"), (commits, "commit"):
+                    run("record", url[0].decode(), to, "--kind", kind, "--from", 1, "--limit", 60)
             finally:
                 server.terminate()
         for name, read in READERS.items():
@@ -312,6 +322,9 @@ class EveryReader(unittest.TestCase):
                     self.assertEqual(read(path, "posts_log"), 60)
         run("state", path, code=64)
         self.assertEqual(len(printed("state", "--partial", path)), 60)
+        for words in ["select did from posts"], ["select did from log", "--active-only"]:
+            self.assertIn("account events", run("sql", commits, *words, code=64).stderr)
+        self.assertEqual(len(printed("state", "--include-hidden", commits)), 60)
 
     def test_cat_prints_the_intact_rows(self):
         self.assertEqual(len(run("cat", BAD_BLOCK, code=2).stdout.splitlines()), 50)

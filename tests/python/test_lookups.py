@@ -180,7 +180,7 @@ class Cost(unittest.TestCase):
             store = varve.open(path, threads=1)
             before = bytes_read()
             self.assertEqual(store.get(self.ROOT)["current"]["seq"], 101)
-            self.check(path, bytes_read() - before, 4, 2)
+            self.check(path, bytes_read() - before, 6, 3)  # with the account's status
             before = bytes_read()
             self.assertEqual(len(list(store.table("posts", did=did(0)))), 10)
             self.check(path, bytes_read() - before, 16, 3)
@@ -312,12 +312,14 @@ class Answers(unittest.TestCase):
             plain.executemany(f"insert into {name} values(:seq, :uri, :did, :reply_root_uri)", rows)
         uris = sorted({row["uri"] for row in tables["posts_log"]})
         roots = sorted({row["reply_root_uri"] for row in tables["posts_log"]} - {None})
-        stored = expected_rows(events, "posts", include_hidden=True)  # as `get` and the explorer
+        stored = expected_rows(events, "posts", include_hidden=True)  # as the explorer
         store, live = varve.open(path), {row["uri"]: row["seq"] for row in stored}
+        shown = {row["uri"]: row["seq"] for row in expected_rows(events, "posts")}
 
         for uri in uris:
             record = store.get(uri)
-            self.assertEqual((record["current"] or {}).get("seq"), live.get(uri), uri)
+            self.assertEqual((record["current"] or {}).get("seq"), shown.get(uri), uri)
+            self.assertEqual("hidden" in record, uri in live.keys() - shown, uri)
             self.assertEqual(record, histories.setdefault(uri, record))
         for n in range(50 if FULL else 5):
             statement = random_lookup(chance, uris, roots, len(events))

@@ -12,6 +12,7 @@
 #include "database/schema/index_plan.hpp"
 #include "database/schema/layout.hpp"
 #include "database/schema/views.hpp"
+#include "model/nested_origin.hpp"
 
 namespace varve::database {
 
@@ -69,6 +70,12 @@ Result<StoredTable> read_stored_table(Database& database, const std::string& pre
   }
   VARVE_ASSIGN(const auto lines, read_entry_lines(database, prefix, table.name));
   stored.entry = TableEntry::parse(lines);
+  // Release 0.9 removes the line with that version, and has left these columns null in its rows.
+  if (stored.entry.formats_version == 1) {
+    for (ColumnEntry& column : stored.entry.columns) {
+      column.is_unfilled |= column.path.starts_with(model::k_nested_origin);
+    }
+  }
   VARVE_ASSIGN(stored.is_varves, is_marked(database, table.name));
   VARVE_ASSIGN(stored.columns, stored_columns(database, table.name));
   // SQLite cannot read the view of a dropped table.

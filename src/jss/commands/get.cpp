@@ -12,6 +12,7 @@
 #include "jss/read/block_reader.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/walker.hpp"
+#include "jss/state/active_accounts.hpp"
 #include "jss/state/fold.hpp"
 #include "jss/state/tombstones.hpp"
 #include "model/uri_option.hpp"
@@ -236,7 +237,9 @@ Result<GetResult> View::get(const std::string& key, const RenderOptions& options
     if (seq) {
       VARVE_ASSIGN(const auto gaps, missing_segments(*archive_, *seq, *seq));
       if (!gaps.empty()) {
-        return std::unexpected(to_error(gaps.front()));
+        return fail(ErrorCode::damaged, gaps.front().code,
+                    "record " + key + " may be among the lost ones: " + gaps.front().message,
+                    archive_->path());
       }
     }
     return model::nothing_under(key, archive_->path());
@@ -249,9 +252,19 @@ Result<GetResult> View::get(const std::string& key, const RenderOptions& options
     return result;
   }
   // All rows are the record's history; the newest one is what it is now, unless that ended it.
-  result.raw = sink.lives ? last.payload : std::string();
+  HiddenAccounts hidden;
+  if (sink.lives) {
+    VARVE_TRY(hidden.read(*this, request));
+    hidden.report(findings, summary);
+  }
+  const bool is_hidden = hidden.contains(path->did);
+  const bool is_current = sink.lives && !is_hidden;
+  result.raw = is_current ? last.payload : std::string();
   result.document.set("uri", key);
-  result.document.set("current", sink.lives ? Json::raw(last.line) : Json());
+  result.document.set("current", is_current ? Json::raw(last.line) : Json());
+  if (is_hidden) {
+    result.document.set("hidden", true);
+  }
   Json history = Json::array();
   for (const LineSink::Row& row : sink.rows) {
     history.push(Json::raw(row.line));

@@ -100,20 +100,30 @@ class BookmarkingSource final : public SegmentSource {
 };
 
 // A note that cannot be read says nothing; `verify` reports it.
-void warn_if_deletes_are_dropped(const Archive& archive, FindingSink& findings) {
+void warn_if_removals_are_dropped(const Archive& archive, const ScanRequest& request,
+                                  FindingSink& findings) {
   if (archive.directory() == nullptr || !archive.prefix().empty()) {
     return;
   }
   const RecordNote note = read_record_note(*archive.directory()).value_or(RecordNote());
   const auto kinds = RowFilter::compile({note.kinds.begin(), note.kinds.end()}, {}, {});
-  if (kinds && kinds->wants_kind(static_cast<std::uint8_t>(Kind::create)) &&
-      !kinds->wants_kind(static_cast<std::uint8_t>(Kind::remove))) {
-    Finding finding = model::warning_finding(
-        model::k_no_deletions_kind, "",
-        "the recorder's filter drops deletes, so deleted records would appear as live");
-    finding.kind = model::k_no_deletions_kind;
-    findings.add(std::move(finding));
+  const auto keeps = [&](Kind kind) { return kinds->wants_kind(static_cast<std::uint8_t>(kind)); };
+  if (!kinds || !keeps(Kind::create)) {
+    return;
   }
+  const char* message = nullptr;
+  if (request.face == Face::state && !keeps(Kind::remove)) {
+    message = "the recorder's filter drops deletes, so deleted records would appear as live";
+  } else if (hides_accounts(request) && !keeps(Kind::account)) {
+    message =
+        "the recorder's filter drops account events, so the records of deleted and hidden accounts "
+        "would appear as live";
+  } else {
+    return;
+  }
+  Finding finding = model::warning_finding(model::k_no_deletions_kind, "", message);
+  finding.kind = model::k_no_deletions_kind;
+  findings.add(std::move(finding));
 }
 
 }  // namespace
@@ -129,11 +139,11 @@ Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, Find
   if (!polls) {
     VARVE_ASSIGN(held, pin());
   }
+  if (request.face == Face::state || hides_accounts(request)) {
+    warn_if_removals_are_dropped(*archive_, request, findings);
+  }
   if (request.face == Face::log && request.options.contains(model::k_active_only_option)) {
     return scan_active_log(*this, request, sink, findings);
-  }
-  if (request.face == Face::state) {
-    warn_if_deletes_are_dropped(*archive_, findings);
   }
   // A fold catches up with what replaced its rows, and a remote read is documented to continue.
   const bool keeps_live_rows = request.face == Face::log && follower == nullptr &&

@@ -11,6 +11,7 @@
 #include "jss/lexicon/json_parts.hpp"
 #include "jss/lexicon/lexicon_table.hpp"
 #include "jss/lexicon/validator.hpp"
+#include "model/nested_origin.hpp"
 
 namespace varve::jss {
 
@@ -100,6 +101,16 @@ std::string digest_of_versions(const TableSpec& table,
   return others.empty() ? own : base::format("{}{:016x}", own, base::xxh3_64(base::as_bytes(rest)));
 }
 
+bool is_nested_reference(const TableSpec& table, const FieldColumn& column) {
+  const auto* const record = table.rules ? table.rules->find(table.collection) : nullptr;
+  if (record == nullptr || !column.is_reference || column.paths.empty() ||
+      column.paths.front().size() < 2) {
+    return false;
+  }
+  const auto* const property = table.rules->rule(record->rule).find_part(column.paths.front()[0]);
+  return property != nullptr && !property->is_strong_reference;
+}
+
 }  // namespace
 
 std::string versions_text(const TableSpec& table) {
@@ -145,8 +156,10 @@ model::TableDefinition table_definition(const TableSpec& table) {
     for (const FieldColumn& column : *columns) {
       const std::string path =
           column.paths.empty() ? "" : base::format("/{}", base::join(column.paths.front(), "/"));
+      const char* const mark = is_nested_reference(table, column) ? model::k_nested_origin : "";
       definition.fields.push_back(
-          {base::format("{:016x}", base::xxh3_64(base::as_bytes(path))), column.is_reference});
+          {base::format("{}{:016x}", mark, base::xxh3_64(base::as_bytes(path))),
+           column.is_reference});
     }
   }
   return definition;

@@ -28,8 +28,8 @@ select subject_did, handle, count(*) n from blocks left join accounts a on a.did
 by 1, 2 order by 3 desc, 1 limit 5;
 
 -- most liked
-select p.uri, count(*) n from likes l join posts p on l.subject_uri=p.uri group by 1 order by 2
-desc, 1 limit 5;
+select p.uri, count(distinct l.did) n from likes l join posts p on l.subject_uri=p.uri group by 1
+order by 2 desc, 1 limit 5;
 
 -- thread depth
 with recursive w(u, d) as (select uri, 0 from posts where reply_parent_uri is null union all select

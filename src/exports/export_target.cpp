@@ -26,6 +26,7 @@ Result<ScanSummary> scan_rows(const ExportJob& job, ScanRequest request, BatchSi
 Result<void> pass_gap(const ExportJob& job, const model::Continuity& how) {
   if (!job.options.allow_gap && !how.is_closed_gap()) {
     Error error = how.error(job.source);
+    error.message += how.gap.recorded ? "; `varve gaps` lists that gap" : "";
     error.message += "; pass --allow-gap to continue without them";
     return std::unexpected(std::move(error));
   }

@@ -304,6 +304,15 @@ Result<void> ContinuedScan::start(StoreView& view, const ScanRequest& request,
   const model::CursorMaker maker(format_, view.schema(Face::log));
   const std::uint64_t wanted = maker.has_sequence() ? request.predicate.seq_first.value_or(0) : 0;
   cursor_ = model::cursor_before(wanted, extent);
+  // No scan meets a gap before the log's first segment.
+  const bool asks =
+      known_gaps_end_ == 0 || (asks_about_open_gaps_ && known_gaps_end_ == UINT64_MAX);
+  for (const model::Gap& gap : extent.holes) {
+    if (asks && gap.recorded && gap.state == model::Gap::State::open && gap.last &&
+        *gap.last < extent.first && gap.may_hold(request.predicate)) {
+      VARVE_TRY(on_break_({Continuity::Kind::hole, gap, cursor_}));
+    }
+  }
   if (!maker.has_sequence() || !request.predicate.seq_first) {
     return {};
   }

@@ -94,7 +94,8 @@ std::string text_with_advice(const Error& error) {
   std::string text = error.text();
   const bool lacks_advice =
       error.code == ErrorCode::damaged && !text.contains("`varve repair") &&
-      !base::lists_word("repair max_loss fill-from key-missing recorded-gap", error.reason);
+      !text.contains("`varve gaps`") &&
+      !base::lists_word("repair max_loss fill-from key-missing", error.reason);
   if (error.path.empty() || (!lacks_advice && !text.contains(k_bare_repair))) {
     return text;
   }

@@ -446,6 +446,7 @@ class Follower {
     }
     broken_ = true;
     Error error = how.error(request_.path);
+    error.message += how.gap.recorded ? "; `varve gaps` lists that gap" : "";
     error.message += "; pass --allow-gap to continue in such a case";
     return std::unexpected(std::move(error));
   }

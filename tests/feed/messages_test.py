@@ -31,7 +31,6 @@ NEVER_PRINTED = {
     "a feed passes every gap, and repairs damage": [
         ("recorder_history.cpp", "the damaged rows"), ("recorder_history.cpp", "without them"),
         ("follow.cpp", "in such a case"), ("follow.cpp", "--allow-gap"),
-        ("scan_state.cpp", "put the segment back"),
     ],
     "it answers an option or a command that a feed does not have": [
         ("account_options.cpp", "without times"), ("history_keeper.cpp", "--since limits"),

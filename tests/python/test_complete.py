@@ -272,7 +272,9 @@ class EveryReader(unittest.TestCase):
                             rows = read(path, table)
                         except FAILURES as error:
                             self.assertRegex(str(error), "allow.gap" if "gap" in fault else ADVICE)
-                            self.assertNotRegex(str(error), r"varve repair \S*\.jss|state --partial")
+                            self.assertNotRegex(
+                                str(error), r"varve repair \S*\.jss|state --partial"
+                            )
                             if name.startswith("Python"):
                                 self.assertNotRegex(str(error), "--partial|--allow-gap")
                             if "gap" in fault:

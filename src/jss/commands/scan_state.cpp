@@ -205,11 +205,10 @@ Result<Verdict> check_complete(Archive& archive, bool partial, FindingSink& find
     }
   }
   if (!gaps.empty() && !partial) {
-    Error error = to_error(gaps.front());
-    error.message = "the state is not known, because " + error.message +
-                    "; put the segment back, run `varve repair`, or use "
-                    "`state --partial`";
-    return std::unexpected(std::move(error));
+    return fail(ErrorCode::damaged, gaps.front().code,
+                "rows are missing, so the state is not known: " + gaps.front().message +
+                    "; put the segment back, or run `varve repair`",
+                archive.path());
   }
   for (Finding& gap : gaps) {
     findings.add(std::move(gap));

@@ -52,7 +52,7 @@ def columns_of(line):
     return row
 
 
-def expected_lines(model, face):
+def expected_lines(model, face, include_hidden=False):
     """The rows in the order of `cat` or `state`, with at least the keys that are compared."""
     match model.kind, face:
         case "log", "log":
@@ -61,7 +61,7 @@ def expected_lines(model, face):
             return [job | {"job_id": id_, "worker_key": job["task"], "queue_key": job["queue"]}
                     for id_, job in sorted(model.jobs.items())]
         case "recording", "state":
-            return sorted(model.shown(),
+            return sorted(model.live().values() if include_hidden else model.shown(),
                           key=lambda event: (event["did"], event["collection"], event["rkey"]))
         case "document", _:
             return model.journal if face == "log" else model.allocations
@@ -91,10 +91,11 @@ def same(got, wanted, what="the result"):
     raise AssertionError(f"{what} is\n  {got!r:.400}\nbut the model has\n  {wanted!r:.400}")
 
 
-def same_rows(model, face, rows, part=slice(None), ordered=True):
+def same_rows(model, face, rows, part=slice(None), ordered=True, include_hidden=False):
     """`rows` are dicts of SQL's columns, and must be this part of the table."""
     got = project(model, face, rows)
-    wanted = project(model, face, map(columns_of, expected_lines(model, face)[part]))
+    lines = expected_lines(model, face, include_hidden)[part]
+    wanted = project(model, face, map(columns_of, lines))
     if not ordered:
         got, wanted = sorted(got, key=repr), sorted(wanted, key=repr)
     same(got, wanted, f"the {face}")

@@ -87,9 +87,10 @@ def a_number(model):
     return getattr(model, "places", {"mailer": 0})["mailer"]
 
 
-def posts(model):
+def posts(model, include_hidden=False):
     """(uri, text) of the live posts, by seq. Other stores must refuse the table."""
-    events = sorted(model.shown(), key=lambda event: event["seq"])
+    events = sorted(model.live().values() if include_hidden else model.shown(),
+                    key=lambda event: event["seq"])
     return [(uri_of(event), event["record"]["text"]) for event in events
             if event["collection"] == "app.bsky.feed.post"]
 

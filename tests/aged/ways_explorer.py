@@ -57,7 +57,7 @@ def records(at):
         if at.kind == "queue" and face == "state":  # the page gets integers as strings
             for args in (row["args"] for row in printed if "order" in row["args"]):
                 args["order"] = int(args["order"])
-        same_lines(at.model, face, printed)
+        same_lines(at.model, face, printed, include_hidden=True)
 
 
 @way("explorer.records.newest")
@@ -134,7 +134,8 @@ def table(at):
         page = api(at, "table", name="posts", limit=97, **more)
         rows += page["rows"]
         more = page["next"] and {"to": page["next"]["to"]}
-    same([(row["uri"], row["text"]) for row in rows], posts(at.model)[::-1])
+    same([(row["uri"], row["text"]) for row in rows],
+         posts(at.model, include_hidden=True)[::-1])
 
 
 @way("explorer.tables")

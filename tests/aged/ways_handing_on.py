@@ -136,8 +136,9 @@ def keep_current(at, database):
     """A feed gets the rows of a shared archive from its server."""
     varve("feed", at.path, "--from", 1, "--catch-up", "--table", "posts", "--archive", "own",
           *database.target, says="^varve: ")
-    same([tuple(row) for row in database.rows("select uri, text from posts order by seq")],
-         posts(at.store.model))
+    for table, include_hidden in ("posts", True), ("active_posts", False):
+        same([tuple(row) for row in database.rows(f"select uri, text from {table} order by seq")],
+             posts(at.store.model, include_hidden), table)
 
 
 @way("feed.from")

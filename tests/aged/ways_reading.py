@@ -185,7 +185,8 @@ def diff(at):
             raise
         counts = json.loads(refused.message)
     face = faces(at.model)[-1]
-    ours, theirs = (len(expected_lines(model, face)) for model in (at.model, older))
+    ours, theirs = (len(expected_lines(model, face, include_hidden=True))
+                    for model in (at.model, older))
     same((counts[face]["same"] + counts[face]["only_a"],
           counts[face]["same"] + counts[face]["only_b"]), (ours, theirs), "the counts")
     if at.kind == "log":

@@ -119,7 +119,9 @@ def feed_into(at):
               says="^varve: (?!warning: )")
     check(at.path, model)
     with contextlib.closing(sqlite3.connect("app.db")) as database:
-        same(database.execute("select uri, text from posts order by seq").fetchall(), posts(model))
+        for table, include_hidden in ("posts", True), ("active_posts", False):
+            same(database.execute(f"select uri, text from {table} order by seq").fetchall(),
+                 posts(model, include_hidden), table)
 
 
 @way("mirror", writes=True)

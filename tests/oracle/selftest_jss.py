@@ -178,6 +178,7 @@ def _tools(suite):
                     and {r["kind_name"] for r in rows} == set(manifest["kinds"])
                     and len(manifest["kinds"]) == 7, read.stderr[-300:])
         if not extra:
+            fold.hidden.clear()  # the manifest counts their records too
             suite.equal("make_jss, live records", sum(1 for _ in fold.lines()),
                         manifest["live_records"])
 

@@ -176,9 +176,10 @@ TEST_F(Repair, ARecordedGapWithoutAnEndIsNotPassedSilently) {
   must(R"(varve init --format jss j; cp j/*0.jss empty
           yes '{"kind":"sync","did":"did:plc:a"}' | head -n 4 | varve append j
           varve seal j; mv empty j/seg_0000000002.jss; varve salvage j -o new || test $? = 2)");
+  refuses("varve follow new --idle-exit 0", 2, "pass --allow-gap");
   refuses("varve follow new --from 3 --idle-exit 0", 2, "pass --allow-gap");
   refuses("varve follow new --from 5 --idle-exit 0", 2, "pass --allow-gap");
-  for (const std::string reader : {"follow new --idle-exit 0", "cat new --seq 3..",
+  for (const std::string reader : {"follow new --idle-exit 0 --allow-gap", "cat new --seq 3..",
                                    "follow new --from 3 --idle-exit 0 --allow-gap"}) {
     EXPECT_THAT(must("varve " + reader + " 2>&1"), HasSubstr("from 5 on may be missing")) << reader;
   }

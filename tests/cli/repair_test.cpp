@@ -263,7 +263,8 @@ TEST_F(Repair, AReadFromInsideASalvagedLogNamesItsLoss) {
   EXPECT_THAT(shell("varve salvage j").out, HasSubstr("1 record unknown"));
   const std::string loss = "records 5 to 8 are missing";
   refuses("varve cat s --seq 3..", 0, loss);
-  refuses("varve follow s --limit 8", 0, loss);
+  refuses("varve follow s --limit 8", 2, loss);
+  refuses("varve follow s --limit 8 --allow-gap", 0, loss);
   refuses("varve follow s --from 3 --limit 6 --allow-gap", 0, loss);
   const RunResult resumed = shell("varve follow s --from 3 --limit 6");
   EXPECT_EQ(resumed.exit_code, 2);

@@ -95,7 +95,7 @@ class Prompt(unittest.TestCase):
     def test_a_line_can_have_several_statements_and_the_start_of_another(self):
         terminal = Terminal(self)
         shown = terminal.ask("select ';' as a; select absent;; select 2 as b; select /* ;\n")
-        self.assertRegex(shown, r"\na\n;\n.*no such column: absent.*\nb\n2\n\.\.\.> $")
+        self.assertRegex(shown, r'\na\n";"\n.*no such column: absent.*\nb\n2\n\.\.\.> $')
         self.assertRegex(terminal.ask("*/ 3 as c; -- done\n"), r"\nc\n3\nsql> $")
         for _ in range(2):
             self.assertIn("warning", terminal.ask("select 1 from log where kind = 'commit';\n"))

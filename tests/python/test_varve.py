@@ -90,7 +90,7 @@ class Fixtures(unittest.TestCase):
             store = open_or_none(path)
             if store is None:
                 continue
-            for verb, scan in (("cat", store.log()), ("state", store.state())):
+            for verb, scan in (("cat", store.log(partial=True)), ("state", store.state())):
                 with self.subTest(store=str(path), verb=verb):
                     code, expected = printed(verb, path)
                     lines, whole = read(scan)

@@ -7,6 +7,7 @@
 
 #include "arena/log/consumer.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "jss/read/label_note.hpp"
 #include "jss/read/note_file.hpp"
 #include "model/common_entries.hpp"
 #include "model/descriptor.hpp"
@@ -116,6 +117,9 @@ class SideFileStore : public BackedUpStore {
       done(terms.copy_to(*root));
     } else if (file == "varve-gaps.jsonl") {
       put(file, k_first_gap);
+    } else if (file == jss::k_label_note_name) {
+      done(jss::write_label_note(
+          *root, {{"version", "1"}}, [] { return jss::LabelNoteRows(); }, ""));
     } else if (!exists(path_of(file))) {
       put(file, file == "varve-standalone" ? "" : "{}\n");
     }

@@ -191,10 +191,11 @@ class Shell(WithLog):
             rows = csv.DictReader(done.stdout.decode().splitlines(keepends=True))
             return [row.get("payload") for row in rows], done.stderr
 
+        found, said = payloads("--payload", "text", "--verbatim")
+        self.assertEqual((found, said), ([*texts, '{"$bytes":"/w"}'], b""))
         found, said = payloads("--payload", "text")
-        self.assertEqual(found, [*texts, '{"$bytes":"/w"}'])
-        self.assertIn(b"formula", said)
-        self.assertEqual(payloads("--payload", "text", "--spreadsheet")[0][3], "'=1+1")
+        self.assertEqual(found[3], "'=1+1")
+        self.assertIn(b"1 cell has an apostrophe", said)
         self.assertEqual(payloads("--payload", "base64"), payloads())
         self.assertEqual(payloads()[0][0], "ZGViaXQgNQ")
         self.assertIn(b"no effect", payloads("--payload", "text", "--columns", "seq")[1])

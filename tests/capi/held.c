@@ -44,7 +44,9 @@ static varve_scan_summary scan_without(varve_store* store, const char* path, int
   CHECK(error != NULL && error->exit_code == 75);
   varve_error_free(error);
   error = NULL;
-  check_ok(varve_scan(store, NULL, on_record, on_finding, holes, &summary, &error), &error, "scan");
+  const varve_scan_options partial = {.size = sizeof partial, .partial = 1};
+  check_ok(varve_scan(store, &partial, on_record, on_finding, holes, &summary, &error), &error,
+           "scan");
   return summary;
 }
 

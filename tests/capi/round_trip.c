@@ -168,9 +168,10 @@ static void parse_times(void) {
   char* warning = NULL;
   CHECK(varve_parse_time("1970-01-01 01:01+01", &microseconds, &warning, NULL) == VARVE_OK);
   CHECK(microseconds == 60000000 && warning == NULL);
-  CHECK(varve_parse_time("1783166400", &microseconds, &warning, NULL) == VARVE_OK);
-  CHECK(microseconds == 1783166400 && warning != NULL && strstr(warning, "seconds") != NULL);
+  CHECK(varve_parse_time("30s", &microseconds, &warning, NULL) == VARVE_OK);
+  CHECK(microseconds == 30000000 && warning != NULL && strstr(warning, "ago") != NULL);
   varve_text_free(warning);
+  CHECK(varve_parse_time("1783166400", &microseconds, &warning, NULL) == VARVE_INVALID_ARGUMENT);
   CHECK(varve_parse_time("soon", &microseconds, &warning, NULL) == VARVE_INVALID_ARGUMENT);
   CHECK(warning == NULL);
 }

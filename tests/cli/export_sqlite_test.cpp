@@ -121,7 +121,8 @@ class Resume : public testing::TestWithParam<const char*> {
   }
   std::string at(const char* name) const { return (scratch_ / name).string(); }
   std::vector<std::string> words(const char* out, std::vector<std::string> more = {}) const {
-    std::vector<std::string> all = {"export", "--to", GetParam(), at("store"), "-o", at(out)};
+    std::vector<std::string> all = {"export",    "--to", GetParam(), "--partial",
+                                    at("store"), "-o",   at(out)};
     all.insert(all.end(), more.begin(), more.end());
     return all;
   }

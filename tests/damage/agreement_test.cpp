@@ -23,7 +23,8 @@ class Agreement : public ::testing::TestWithParam<Asked> {};
 void expect_agreement(const std::string& store, const Asked& asked) {
   const std::vector<std::string> all = lines_of(run_tool({"cat", store}).out);
   ASSERT_FALSE(all.empty());
-  const auto followed = run_tool({"follow", "--limit", std::to_string(all.size()), store});
+  const auto followed =
+      run_tool({"follow", "--allow-gap", "--limit", std::to_string(all.size()), store});
   EXPECT_EQ(lines_of(followed.out), all) << "follow";
   const std::size_t step = all.size() / 10 + 1;
   for (std::size_t i = 0; i < all.size() && !asked.key.empty(); i += step) {

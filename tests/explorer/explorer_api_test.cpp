@@ -6,6 +6,7 @@
 
 #include "encoders/report_json.hpp"
 #include "encoders/text/json_lines.hpp"
+#include "model/table_options.hpp"
 #include "tests/explorer/explorer_support.hpp"
 
 namespace varve {
@@ -36,6 +37,7 @@ std::vector<std::string> lines_of_scan(StoreView& view, Face face, Verdict& verd
   FindingList findings;
   ScanRequest request;
   request.face = face;
+  request.options[model::k_include_hidden_option] = "1";  // the explorer only marks those accounts
   const auto summary = view.scan(request, lines, findings);
   verdict = summary ? summary->verdict : Verdict::damaged;
   return test::lines_of(lines.text);

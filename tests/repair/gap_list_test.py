@@ -22,7 +22,10 @@ class ListOfGaps(RepairTest):
                     self.varve("backup", name, "--into", "backups", "--keep-last", 1)
                 self.assertEqual(len(list(self.work.glob(f"backups/{name}-*"))), 1 + is_lost)
                 self.repair(name, "--backups", "backups", expect=0)
-                self.assertEqual(gaps.read_text(), json.dumps(gap) + "\n" if is_lost else "")
+                # The source's gap is also marked, because the archive has rows with its seqs.
+                lines = map(json.loads, gaps.read_text().splitlines())
+                self.assertEqual([{key: line[key] for key in gap} for line in lines],
+                                 [gap] * is_lost)
 
     def test_a_cut_list_of_gaps_keeps_those_that_are_newer_than_the_backup(self):
         gaps = self.work / "feed/varve-gaps.jsonl"

@@ -35,6 +35,18 @@ bool shows_other_gap(std::string_view line, std::string_view copied) {
   });
 }
 
+// The size of the members that a damaged line still shows, and that a gap gains after it is listed.
+std::size_t gained_member_bytes(std::string_view line, std::string_view copied) {
+  std::size_t bytes = 0;
+  for (const std::string_view key : {R"(,"refetched_seq":)", R"(,"regained":)"}) {
+    const std::size_t at = line.find(key);
+    const std::size_t end =
+        at != line.npos ? line.find_first_not_of("0123456789true", at + key.size()) : line.npos;
+    bytes += end != line.npos && !copied.contains(line.substr(at, end - at)) ? end - at : 0;
+  }
+  return bytes;
+}
+
 struct MergedGaps {
   std::string text;
   bool adds_lasting_gap = false;  // which no recorder would have taken off the list
@@ -43,8 +55,7 @@ struct MergedGaps {
 };
 
 Result<MergedGaps> merge_lists(std::string_view own, std::string_view copied, StoreView& store) {
-  constexpr std::size_t k_max_line_growth_bytes = 48;  // a new state, and the members after it
-  constexpr std::size_t k_min_line_bytes = 160;
+  constexpr std::size_t k_max_state_growth_bytes = 5;  // from "open" to "refetched"
   const std::vector<GapLine> lines = read_gap_lines(own);
   MergedGaps merged;
   std::set<std::string> ids;
@@ -71,14 +82,14 @@ Result<MergedGaps> merge_lists(std::string_view own, std::string_view copied, St
     }
   }
   std::size_t damaged_bytes = own.size();
+  std::size_t growth_bytes = added_lines * k_max_state_growth_bytes;
   bool has_other_gap = false;
   for (const GapLine& line : lines) {
     damaged_bytes -= line.is_lost ? 0 : std::min(damaged_bytes, line.text.size() + 1);
     has_other_gap |= line.is_lost && shows_other_gap(line.text, copied);
+    growth_bytes += line.is_lost ? gained_member_bytes(line.text, copied) : 0;
   }
   merged.exceeds_damage = has_other_gap ? added_bytes != 0 : added_bytes > damaged_bytes;
-  const std::size_t growth_bytes =
-      std::min(added_lines * k_max_line_growth_bytes, k_min_line_bytes);
   merged.explains_damage =
       !has_other_gap && !merged.exceeds_damage && damaged_bytes <= added_bytes + growth_bytes;
   for (const GapLine& line : lines) {

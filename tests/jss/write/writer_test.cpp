@@ -285,8 +285,7 @@ TEST(JssWriter, NumbersGoOnOverRestarts) {
   // An active segment without rows tells nothing: the one before does.
   writer = open();
   ASSERT_TRUE(writer->seal());
-  ASSERT_TRUE(files.put("/a/seg_0000000002.jss", files.get("/a/seg_0000000000.jss").value()));
-  ASSERT_TRUE(files.set_size("/a/seg_0000000002.jss", 0));
+  ASSERT_TRUE(files.put("/a/seg_0000000002.jss", active_header()));
   writer = open();
   EXPECT_EQ(writer->next_seq(), 201U);
   row.seq = UINT64_MAX;

@@ -19,7 +19,7 @@ shows harmful repair
 15 repair: repair by salvage; harmful repair
 16 seal
 17 harm: overwritten sector in varve-gaps.jsonl
-18 repair: repair by fill; harmless repair
+18 repair: repair by fill; harmful repair
 19 get
 20 record
 21 refetch

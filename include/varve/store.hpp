@@ -67,6 +67,9 @@ struct StoreInfo {
   std::optional<double> compression_ratio;  // uncompressed / stored, where it has a meaning
   std::string tail;                         // a few words on the end of the log
   Json detail = Json::object();             // every header field under the spec's name
+  std::string store_id = {};  // in hexadecimal; empty if the format has none, or damage hides it
+  // Set only for a server's data directory: the path of each store in it, relative to `path`.
+  std::optional<std::vector<std::string>> tenants = {};
 };
 
 // What a run of bytes looks like, in a stretch that no field of a unit covers.

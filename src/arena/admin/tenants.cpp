@@ -145,6 +145,7 @@ class TenantsView final : public StoreView {
     StoreInfo out;
     out.format = "arena";
     out.path = path_;
+    out.tenants = tenants_;
     Json rows = Json::array();
     for (const std::string& tenant : tenants_) {
       const auto name = decoded_name(tenant);

@@ -71,8 +71,7 @@ class BackupView final : public model::ForwardingView {
 std::string store_id_of(const Format& format, io::FileSystem& files, const std::string& path) {
   const auto view = format.open(files, path, {});
   const auto info = view ? (*view)->info() : std::unexpected(view.error());
-  const Json* const id = info ? info->detail.find("store_id") : nullptr;
-  return id != nullptr && id->as_text() != nullptr ? *id->as_text() : std::string();
+  return info ? info->store_id : std::string();
 }
 
 Result<std::unique_ptr<StoreView>> open_view(const Format& format, io::FileSystem& files,

@@ -374,8 +374,7 @@ Result<Succession> compare_copies(const Format& format, io::FileSystem& files,
                                   const OpenOptions& options, CopyOccasion occasion) {
   VARVE_ASSIGN(const auto before, format.open(files, earlier, options));
   VARVE_ASSIGN(const StoreInfo info, before->info());
-  const Json* const tenants = info.detail.find("tenants");
-  if (tenants == nullptr || tenants->as_array() == nullptr) {
+  if (!info.tenants) {
     VARVE_ASSIGN(const auto after, format.open(files, later, options));
     auto found = CopyComparison(format, {files, options, earlier, later, {}, {}, occasion.replaced},
                                 *before, *after, occasion.before_removal)
@@ -392,8 +391,7 @@ Result<Succession> compare_copies(const Format& format, io::FileSystem& files,
     return is_other_key ? found : decrypted;
   }
   Succession worst = Succession::contained;
-  for (const Json& tenant : *tenants->as_array()) {
-    const std::string& path = *tenant.find("path")->as_text();
+  for (const std::string& path : *info.tenants) {
     if (const auto found = files.identity_of(io::join(later, path));
         !found && found.error().system_errno == ENOENT) {
       return Succession::lost;

@@ -130,10 +130,9 @@ std::vector<std::string> tenants_in(const Format& format, io::FileSystem& files,
   const auto view =
       format.open(files, path, {request.threads, request.max_memory_bytes, request.options});
   const auto info = view ? (*view)->info() : std::unexpected(view.error());
-  const Json* const tenants = info ? info->detail.find("tenants") : nullptr;
-  if (tenants != nullptr && tenants->as_array() != nullptr) {
-    for (const Json& tenant : *tenants->as_array()) {
-      if (const std::string& name = *tenant.find("path")->as_text(); !name.contains(".before-")) {
+  if (info && info->tenants) {
+    for (const std::string& name : *info->tenants) {
+      if (!name.contains(".before-")) {
         out.push_back(io::join(path, name));
       }
     }

@@ -270,6 +270,9 @@ Result<StoreInfo> View::info() {
   }
   out.sealed = !found.segments.empty() && found.segments.back().sealed;
   out.tail = tail_words(found);
+  if (snapshot_.store_id) {
+    out.store_id = base::to_hex(*snapshot_.store_id);
+  }
   out.detail = inspection_json(snapshot_, found, replayed);
   out.detail.set("lock", snapshot_.lock_missing ? "missing"
                          : snapshot_.lock_held  ? "held"

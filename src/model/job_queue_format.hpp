@@ -62,6 +62,9 @@ struct JobNotes {
   // The rows of a scan lack these two.
   std::vector<std::pair<std::string, std::string>> after;
   bool always = false;
+  std::optional<std::uint64_t> postponed_at;  // the start of the last run that was postponed
+  // Set while its function continues after its run has ended; only the store's owner knows it.
+  std::optional<JobAttempt> still_running;
   std::string json;
 };
 
@@ -102,6 +105,8 @@ struct ListedJob {
   std::string line;         // as `varve state` prints it, if that was asked for
   std::string result_json;  // only if the filter has an id; empty if there is none
   std::optional<JobProgress> progress;
+  std::optional<std::uint64_t> timeout_ms;  // the rows of a scan lack these two
+  std::optional<std::uint64_t> ended_at;
 };
 // What the log does not store about a job. The error needs only its `id` and `inserted_at`.
 using FindJobFailure = std::function<JobFailure(const ListedJob& job)>;
@@ -226,8 +231,8 @@ class JobQueueFormat {
                                          const JobChange& change,
                                          const WriteRequest& request) const = 0;
   // Asks the store's owner for the jobs, or replays the log for the one of `filter.id`. Returns
-  // false if the caller is to scan the state for those after the last one delivered: no owner
-  // answers, or a scan is faster for so many jobs.
+  // false if the caller is to scan the state for those after the last one delivered, because no
+  // owner answers.
   virtual Result<bool> ask_for_jobs(io::FileSystem& files, const std::string& path,
                                     const JobListing& listing) const = 0;
   // For the rows of such a scan.

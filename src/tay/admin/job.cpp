@@ -2,6 +2,7 @@
 // The actions of `job` that make a change themselves or ask
 // the store's owner to.
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <limits>
 #include <ranges>
@@ -155,6 +156,9 @@ Result<WriteReport> change_by_own_requests(JobEngine& engine, const model::JobCh
     std::string request;
     append_frame(request, type, "request", std::move(fields));
     VARVE_TRY(protocol.handle(peer, text_of(request)));
+    while (peer.awaits_reply()) {
+      protocol.continue_selections(std::array{&peer});
+    }
     VARVE_TRY(engine.writer().commit());
     return accepted_reply(text_of(peer.output));
   });

@@ -6,14 +6,16 @@
 #include <utility>
 
 #include "base/format.hpp"
-#include "model/job_diagnostic.hpp"
+#include "base/reasons.hpp"
 #include "tay/admin/write_steps.hpp"
+#include "tay/commands/listed_job.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
 #include "tay/queue/files/policy_file.hpp"
 #include "tay/queue/server/job_client.hpp"
 #include "tay/queue/server/job_protocol.hpp"
 #include "tay/queue/server/job_reports.hpp"
+#include "tay/queue/server/job_search.hpp"
 #include "tay/read/job_values.hpp"
 #include "tay/state/recurrence.hpp"
 
@@ -23,57 +25,8 @@ namespace {
 
 // An owner that hangs must not keep an operator from reading the store.
 constexpr std::chrono::seconds k_listing_timeout(5);
-// Each page costs the owner a pass over its index.
-constexpr std::uint64_t k_max_asked_jobs = 20'000;
-
-model::JobProgress listed_progress(ByteSpan report) {
-  MapFields in(report);
-  std::string text = value_json(in.value("done"));
-  if (is_given(in, "total")) {
-    text += " of " + value_json(in.value("total"));
-  }
-  if (const std::string_view message = in.text("message"); !message.empty()) {
-    text += ": " + std::string(message);
-  }
-  return {std::move(text), value_json(report)};
-}
-
-// From the members that add_job_notes() and the store's owner give a job.
-model::JobNotes listed_notes(MapFields& in) {
-  model::JobNotes out;
-  for (const ByteSpan item : given_list(in, "attempts")) {
-    MapFields one(item);
-    out.attempts.push_back({one.integer("attempt"), std::string(one.text("worker")),
-                            one.time("started_at"), is_given(one, "ended_at"),
-                            std::string(one.text("error")), std::string(one.text("traceback"))});
-  }
-  out.lock = in.has("lock") ? in.text("lock") : "";
-  out.lock_holder = in.has("lock_holder") ? in.text("lock_holder") : "";
-  if (in.has("expires_at")) {
-    out.expires_at = in.time("expires_at");
-  }
-  if (in.has("runs")) {
-    out.runs = in.integer("runs");
-  }
-  out.forfeited_attempts = in.has("forfeited_attempts") ? in.integer("forfeited_attempts") : 0;
-  out.always = is_set(in, "always");
-  if (in.has("after")) {
-    MapFields after(in.map("after"));
-    for (const char* const state : {"missing", "discarded", "cancelled", k_still_running,
-                                    "retryable", "executing", "available", "scheduled"}) {
-      for (const ByteSpan id : given_list(after, state)) {
-        out.after.emplace_back(after.text_of(id), state);
-      }
-    }
-  }
-  for (const char* const key : {"attempts", "lock", "lock_holder", "expires_at", "runs",
-                                "forfeited_attempts", "after", "always"}) {
-    if (in.has(key)) {
-      out.json += base::format(",\"{}\":{}", key, value_json(in.value(key)));
-    }
-  }
-  return out;
-}
+// For an owner that has answered the greeting, and may have to read the texts of all its jobs.
+constexpr std::chrono::seconds k_search_timeout(60);
 
 model::JobNotes stored_notes(const Job& job, const ErrorLog& errors, const TermsFile& terms) {
   Json members = Json::object();
@@ -84,43 +37,6 @@ model::JobNotes stored_notes(const Job& job, const ErrorLog& errors, const Terms
   }
   MapFields in(encoded);
   return listed_notes(in);
-}
-
-model::ListedJob listed_job(MapFields in) {
-  const auto time = [&in](const char* key) {
-    return is_given(in, key) ? std::optional(in.time(key)) : std::nullopt;
-  };
-  model::ListedJob out;
-  out.id = in.text("id");
-  out.state = in.text("state");
-  out.queue = in.text("queue");
-  out.worker = in.text("task");
-  out.args_json = in.has("args") ? value_json(in.value("args")) : "";
-  out.attempt = in.integer("attempt");
-  out.max_attempts = in.integer("max_attempts");
-  out.retries_forever = is_set(in, "retries_forever");
-  out.availability_key = in.has("availability_key") ? in.text("availability_key") : "";
-  out.unavailable_until = time("gate_retry_at");
-  out.inserted_at = in.time("inserted_at");
-  out.eligible_at = time("eligible_at");
-  out.attempted_at = time("attempted_at");
-  out.completed_at = time("completed_at");
-  out.line = in.has("line") ? in.text("line") : "";
-  out.result_json = in.has("result") ? value_json(in.value("result")) : "";
-  if (in.has("last_error")) {
-    MapFields error(in.map("last_error"));
-    out.failure = {std::string(error.text("message")), std::string(error.text("traceback"))};
-  }
-  // A line of JSON has the code itself.
-  if (out.failure.message.empty() && out.line.empty() && is_given(in, "diagnostic")) {
-    out.failure.message = model::diagnostic_text(in.integer("diagnostic"));
-  }
-  out.failure.held = in.has("held");
-  out.failure.notes = listed_notes(in);
-  if (in.has("progress")) {
-    out.progress = listed_progress(in.map("progress"));
-  }
-  return out;
 }
 
 // What an owner would reply to `schedules`.
@@ -151,12 +67,25 @@ Result<Bytes> replayed_schedules(io::FileSystem& files, const std::string& path,
   return out;
 }
 
+Result<Bytes> ask_for_page(io::FileSystem& files, const std::string& path, Json fields,
+                           const model::JobFilter& filter) {
+  return ask_owner(files, path, "jobs", std::move(fields), k_listing_timeout,
+                   filter.error.empty() ? std::chrono::seconds(0) : k_search_timeout);
+}
+
 Result<Json> browse_served(io::FileSystem& files, const std::string& path, const Json& page,
-                           bool with_summary) {
+                           const model::JobBrowsing& browsing) {
+  VARVE_ASSIGN(const Bytes jobs, ask_for_page(files, path, page, browsing.filter));
+  if (!browsing.filter.error.empty() && !MapFields(jobs).has("searched")) {
+    return fail(ErrorCode::unsupported, reasons::k_not_offered,
+                "a server of release 0.9 does not search arguments", path);
+  }
   Json out = Json::object().set("served", true);
-  for (const std::string type : {"jobs", "summary", "schedules"}) {
-    if (type == "jobs" || with_summary) {
-      VARVE_ASSIGN(const Bytes reply, ask_owner(files, path, type, page, k_listing_timeout));
+  out.set("jobs", Json::raw(value_json(jobs))).set("stories", job_stories(jobs));
+  if (browsing.with_summary) {
+    for (const std::string type : {"summary", "schedules"}) {
+      VARVE_ASSIGN(const Bytes reply,
+                   ask_owner(files, path, type, Json::object(), k_listing_timeout));
       out.set(type, Json::raw(value_json(reply)));
     }
   }
@@ -169,6 +98,7 @@ struct ReplayedJobs {
   const ErrorLog& errors;
   const TermsFile& terms;
   const QueuePolicies& policies;
+  const Holds& holds;
 
   // The members that the store's owner gives the job, as far as the files have them.
   Json describe(std::uint32_t index, const JobValues& values, bool with_result) const {
@@ -187,6 +117,9 @@ struct ReplayedJobs {
     add_awaited_jobs(job, stored, table, RunTable(), std::nullopt);
     if (values.unavailable_until != k_nil) {
       job.set("gate_retry_at", values.unavailable_until);
+    }
+    if (is_on_hold(holds, stored)) {
+      job.set("held", true);
     }
     if (with_result && !values.result.empty()) {
       job.set("result", Json::raw(value_json(values.result)));
@@ -213,19 +146,49 @@ Result<std::optional<model::ListedJob>> replayed_job(io::FileSystem& files, cons
   VARVE_ASSIGN(const Holds holds, read_holds(*snapshot.root));
   Json job;
   const auto take = [&](std::uint32_t, const JobValues& values) -> Result<bool> {
-    job = ReplayedJobs{found.jobs, errors, terms, policies}.describe(*index, values, true);
+    job = ReplayedJobs{found.jobs, errors, terms, policies, holds}.describe(*index, values, true);
     if (listing.lines) {
       job.set("line", shown_job_line(found.jobs, *index, values, listing.int64_as_string));
     }
     return true;
   };
   VARVE_TRY(for_each_job(snapshot, found, std::array{*index}, take));
-  if (is_on_hold(holds, found.jobs.jobs()[*index])) {
-    job.set("held", true);
-  }
   Bytes encoded;
   VARVE_TRY(encode_json(job.text(), false, encoded));
   return listed_job(MapFields(encoded));
+}
+
+// What an owner would reply to `jobs`. A search reads the jobs in their order, many at a time,
+// until a page of them has matched.
+Result<Json> replayed_page(const Snapshot& snapshot, const Examination& found,
+                           const ReplayedJobs& replayed, const Json& fields, std::uint64_t limit) {
+  Bytes encoded;
+  VARVE_TRY(encode_json(fields.text(), false, encoded));
+  MapFields in(encoded);
+  VARVE_ASSIGN(JobQuery query, read_job_query(in));
+  const std::string text = std::exchange(query.search, {});
+  const std::uint64_t wanted = text.empty() ? limit : k_no_limit;
+  const JobSource source{found.jobs, replayed.errors, replayed.holds};
+  JobSearch search(query, found.jobs, wanted);
+  VARVE_TRY(search.advance(source, k_no_limit));
+  std::vector<std::uint32_t> order;
+  for (JobSearch ahead = search; !ahead.is_empty() && order.size() < wanted;) {
+    VARVE_ASSIGN(const auto index, ahead.take(source));
+    order.push_back(index.value());  // nothing changes this table
+  }
+  Json::Array jobs;
+  std::uint64_t taken = 0;
+  const auto take = [&](std::uint32_t index, const JobValues& values) -> Result<bool> {
+    VARVE_TRY(search.take(source));
+    ++taken;
+    if (text.empty() ||
+        job_mentions(text, found.jobs.jobs()[index], values.definition.args, replayed.errors)) {
+      jobs.push_back(replayed.describe(index, values, query.id.has_value()));
+    }
+    return jobs.size() < limit;
+  };
+  VARVE_TRY(for_each_job(snapshot, found, order, take));
+  return std::move(search.page_members(taken).set("jobs", std::move(jobs)));
 }
 
 Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, const Json& fields,
@@ -244,6 +207,10 @@ Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, con
   if (loaded) {
     loaded = terms.load();
   }
+  Holds holds;
+  if (loaded) {
+    loaded = read_holds(*snapshot.root).transform([&](Holds read) { holds = std::move(read); });
+  }
   if (!found.has_all_jobs()) {
     out.set("problem", to_error(found.newer ? *found.newer : *found.first).text());
   } else if (!loaded) {
@@ -251,32 +218,12 @@ Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, con
   }
   const QueuePolicies policies = read_policies(*snapshot.root).value_or(QueuePolicies());
 
+  VARVE_ASSIGN(Json page,
+               replayed_page(snapshot, found, {found.jobs, errors, terms, policies, holds}, fields,
+                             browsing.limit));
   Bytes encoded;
-  VARVE_TRY(encode_json(fields.text(), false, encoded));
-  MapFields in(encoded);
-  // A search has to read the jobs, in their order, until a page of them has matched.
-  const std::string& wanted = browsing.filter.error;
-  VARVE_ASSIGN(const JobPage page,
-               select_page(found.jobs, in, wanted.empty() ? browsing.limit : k_no_limit));
-  const ReplayedJobs replayed{found.jobs, errors, terms, policies};
-  Json jobs = Json::array();
-  std::size_t handled = 0;
-  std::uint64_t taken = 0;
-  const auto take = [&](std::uint32_t index, const JobValues& values) -> Result<bool> {
-    ++handled;
-    const Job& stored = found.jobs.jobs()[index];
-    const std::optional<JobError> error = errors.find(stored.id, stored.inserted_at);
-    if (!wanted.empty() && !model::error_mentions(value_json(values.definition.args), wanted) &&
-        !model::error_mentions(error ? error->message + '\n' + error->traceback
-                                     : std::string(model::diagnostic_text(stored.diagnostic)),
-                               wanted)) {
-      return true;
-    }
-    jobs.push(replayed.describe(index, values, !browsing.filter.id.empty()));
-    return ++taken < browsing.limit;
-  };
-  VARVE_TRY(for_each_job(snapshot, found, page.jobs, take));
-  out.set("jobs", page_reply(found.jobs, page, handled).set("jobs", std::move(jobs)));
+  VARVE_TRY(encode_json(page.text(), false, encoded));
+  out.set("jobs", std::move(page)).set("stories", job_stories(encoded));
   if (browsing.with_summary) {
     out.set("summary", summarize_jobs(found.jobs, errors, policies))
         .set("schedules", stored_schedules(found));
@@ -288,13 +235,13 @@ Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, con
 
 Result<Json> browse_jobs(io::FileSystem& files, const std::string& path,
                          const model::JobBrowsing& browsing) {
-  Json page = page_request(browsing.filter, browsing.after).set("newest", true);
-  if (browsing.filter.error.empty()) {  // the owner does not search arguments
-    page.set("limit", browsing.limit);
-    if (auto served = browse_served(files, path, page, browsing.with_summary);
-        served || served.error().reason == "filter") {
-      return served;
-    }
+  model::JobFilter filter = browsing.filter;
+  const std::string text = std::exchange(filter.error, {});
+  Json page = page_request(filter, browsing.after);
+  page.set("search", text).set("newest", true).set("limit", browsing.limit);
+  if (auto served = browse_served(files, path, page, browsing);
+      served || served.error().reason == "filter") {
+    return served;
   }
   return browse_replayed(files, path, page, browsing);
 }
@@ -322,22 +269,21 @@ Result<bool> ask_for_jobs(io::FileSystem& files, const std::string& path,
   std::string after;
   std::uint64_t left = listing.limit;
   do {
-    // The owner's limit counts jobs before it looks at their errors.
-    const std::uint64_t asked = listing.filter.error.empty() ? left : k_no_limit;
+    // A server of 0.9 counts jobs before it looks at their errors, so its pages would be tiny.
+    const std::uint64_t asked = listing.filter.error.empty() || after.empty() ? left : k_no_limit;
     Json fields =
         page_request(listing.filter, after).set("limit", asked).set("newest", listing.newest_first);
     if (listing.lines) {
       fields.set("line", listing.int64_as_string ? "string" : "number");
     }
-    const auto reply = ask_owner(files, path, "jobs", std::move(fields), k_listing_timeout);
+    const auto reply = ask_for_page(files, path, std::move(fields), listing.filter);
     if (!reply && !listing.filter.id.empty()) {
       if (auto job = replayed_job(files, path, listing); job && *job) {
         listing.take(**std::move(job));
         return true;
       }
     }
-    if (!reply || (after.empty() &&
-                   std::min(asked, MapFields(*reply).integer("matches")) > k_max_asked_jobs)) {
+    if (!reply) {
       return false;
     }
     MapFields in(*reply);

@@ -229,7 +229,7 @@ Result<std::vector<ScheduleInfo>> JobStore::schedules() const {
 Result<void> JobStore::set_policy(const std::string& queue_key, const QueuePolicy& policy) {
   return impl_->transact_for([&] {
     impl_->mutex.assume_held();
-    return impl_->engine.set_policy(queue_key, policy);
+    return impl_->engine.set_policies({{queue_key, policy}});
   });
 }
 

@@ -145,7 +145,7 @@ TEST_F(ProtocolTest, TheGreetingServesRelease09AndRefusesEarlierOnes) {
 TEST_F(ProtocolTest, AnOrderNamesTheLockAndTheWaitThatAFailureWouldBring) {
   QueuePolicy policy;
   policy.backoff_ms = 5000;
-  ASSERT_TRUE(engine->set_policy("default", policy));
+  ASSERT_TRUE(engine->set_policies({{"default", policy}}));
   const Bytes definition = encode_job_definition(work(1)).value();
   NewJob job = engine->prepare(numbered(1), definition);
   job.terms.lock = "account";

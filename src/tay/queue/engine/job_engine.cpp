@@ -119,7 +119,7 @@ void JobEngine::after_change(const Job& job) {
 
 void JobEngine::remove(Index index) {
   const auto last = static_cast<Index>(jobs_.size() - 1);
-  has_removed_jobs_ = true;
+  ++removed_jobs_;
   cached_id_ = {};
   const Id id = job(index).id;
   errors_.forget(id);
@@ -289,7 +289,7 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload, const 
   if (!applied) {
     return illegal(event, before ? &job(index) : nullptr);
   }
-  if (!before && has_removed_jobs_) {
+  if (!before && removed_jobs_ != 0) {
     jobs_.mark_id_as_reusable(index);
   }
   after_change(job(index));

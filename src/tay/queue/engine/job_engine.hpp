@@ -174,8 +174,8 @@ class JobEngine {
   // Reads the policies, the holds, the terms and the notes. Until then no queue has a policy.
   Result<void> load_policies();
   QueuePolicies policies() const;
-  // Durable when it returns, without a commit.
-  Result<void> set_policy(const std::string& queue, const QueuePolicy& policy);
+  // Other queues keep theirs. Durable when it returns, without a commit.
+  Result<void> set_policies(const QueuePolicies& wanted);
   std::uint64_t policy_changes() const { return policy_changes_; }
   // Milliseconds from `time`, of elapsed_ms(), until a rate that was used up then admits a job.
   std::optional<std::uint64_t> rate_wait_ms(std::uint64_t time) const;
@@ -321,6 +321,8 @@ class JobEngine {
   const EpochState& epoch() const { return epoch_; }
   const Job& job(Index index) const { return jobs_.jobs()[index]; }
   const JobTable& jobs() const { return jobs_; }
+  // By compactions. While it stays the same, so does the index of every job.
+  std::uint64_t removed_jobs() const { return removed_jobs_; }
   // With `state`, `execution` and `eligible_at` as JobInfo has them.
   Job shown(Index index) const;
   Result<JobCopy> copy(Index index) const;
@@ -461,7 +463,7 @@ class JobEngine {
   bool giving_up_ = false;    // these starts do not count against a rate
   bool enforce_timeouts_ = false;
   bool opened_compacted_ = false;
-  bool has_removed_jobs_ = false;
+  std::uint64_t removed_jobs_ = 0;
   bool claims_space_ = false;
   std::function<bool()> free_space_;
   std::uint64_t reserve_bytes_ = 0;  // the disk reserve has at least this size

@@ -145,18 +145,23 @@ QueuePolicies JobEngine::policies() const {
   return out;
 }
 
-Result<void> JobEngine::set_policy(const std::string& queue, const QueuePolicy& policy) {
-  VARVE_TRY(check_policy(queue, policy));
+Result<void> JobEngine::set_policies(const QueuePolicies& wanted) {
   QueuePolicies all = policies();
-  const bool changes = std::exchange(all[queue], policy) != policy;
-  if (policy == QueuePolicy()) {
-    all.erase(queue);
+  QueuePolicies changed;
+  for (const auto& [queue, policy] : wanted) {
+    VARVE_TRY(check_policy(queue, policy));
+    if (std::exchange(all[queue], policy) != policy) {
+      changed.emplace(queue, policy);
+    }
+    if (policy == QueuePolicy()) {
+      all.erase(queue);
+    }
   }
-  // Written even if it is unchanged, because a failed call may have left another one in the file.
+  // Written even if none has changed, because a failed call may have left others in the file.
   VARVE_TRY(writer_.owner().check());
   VARVE_TRY(write_policies(writer_.owner().root(), all));
-  if (changes) {
-    apply_policies({{queue, policy}});
+  if (!changed.empty()) {
+    apply_policies(changed);
   }
   return {};
 }

@@ -167,7 +167,10 @@ Result<void> JobEngine::give_up(Index index) {
                  finish(index, run_name(job(index)),
                         timed_out ? Outcome::timeout : Outcome::worker_failure, failure);
   }
-  return job(index).state == JobState::discarded ? Result<void>() : cancel(index);
+  if (job(index).state == JobState::discarded) {
+    return {};
+  }
+  return cancel(index);
 }
 
 Result<void> JobEngine::fail_without_run(Index index) {

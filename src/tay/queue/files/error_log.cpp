@@ -77,6 +77,9 @@ void ErrorLog::index(const Key& key, std::uint64_t offset, std::size_t bytes) {
   live_bytes_ = live_bytes_ - entry.bytes + bytes;
   entry.offset[side_] = offset;
   entry.bytes = static_cast<std::uint32_t>(bytes);
+  if (key.second == NoteType::error) {
+    error_bytes_[key.first] = entry.bytes;
+  }
 }
 
 void ErrorLog::forget(const Id& id) {
@@ -84,11 +87,15 @@ void ErrorLog::forget(const Id& id) {
        next != entries_.end() && next->first.first == id; next = entries_.erase(next)) {
     live_bytes_ -= next->second.bytes;
   }
+  error_bytes_.erase(id);
 }
 
 void ErrorLog::drop(const Key& key) {
   if (const auto entry = entries_.extract(key)) {
     live_bytes_ -= entry.mapped().bytes;
+  }
+  if (key.second == NoteType::error) {
+    error_bytes_.erase(key.first);
   }
 }
 
@@ -146,6 +153,11 @@ std::vector<Id> ErrorLog::keys_of(NoteType type) const {
     }
   }
   return out;
+}
+
+std::uint32_t ErrorLog::error_bytes(const Id& id) const {
+  const auto found = error_bytes_.find(id);
+  return found != error_bytes_.end() ? found->second : 0;
 }
 
 std::optional<JobError> ErrorLog::find(const Id& id, std::uint64_t inserted_at) const {

@@ -215,7 +215,8 @@ Result<Bytes> accepted_reply(std::string_view text) {
 }
 
 Result<Bytes> ask_owner(io::FileSystem& files, const std::string& store_path, std::string_view type,
-                        Json fields, std::chrono::milliseconds timeout) {
+                        Json fields, std::chrono::milliseconds timeout,
+                        std::chrono::milliseconds work_time) {
   auto request = request_frame(type, "request", std::move(fields));
   if (!request) {
     if (request.error().code == ErrorCode::limit) {
@@ -224,6 +225,7 @@ Result<Bytes> ask_owner(io::FileSystem& files, const std::string& store_path, st
     return std::unexpected(std::move(request).error());
   }
   VARVE_ASSIGN(const auto owner, OwnerSearch(files, store_path, timeout).run());
+  owner->extend(work_time);
   const auto reply = owner->exchange(*request);
   if (!reply) {
     return fail(ErrorCode::io, reasons::k_unknown_outcome,

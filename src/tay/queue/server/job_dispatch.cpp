@@ -313,6 +313,7 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
   for (Ending& ending : std::exchange(unrecorded_, {})) {
     end(std::move(ending));
   }
+  const bool has_selected = continue_selections(peers);
   check_declarations();
   const std::optional<std::uint64_t> declared_ms = worker_schedules_.tend();
   scheduler_.run_due();
@@ -359,6 +360,9 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
   note_progress(written && !unrecorded_.empty() ? unrecorded_.front().refusal : written);
   count_runs(peers);
   find_waits(peers);
+  if (has_selected) {  // after its reply, a peer may have further requests waiting
+    return 0;
+  }
   return statistics_.stalled ? k_dispatch_pause_ms : idle;
 }
 

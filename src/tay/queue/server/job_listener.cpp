@@ -296,7 +296,8 @@ void JobListener::stay_reachable() {
 void JobListener::answer(Connection& connection) {
   std::string_view rest = connection.input;
   connection.closing = connection.closing || connection.peer.is_evicted;
-  while (!connection.peer.is_evicted && connection.peer.output.size() < k_max_unsent_bytes) {
+  while (!connection.peer.is_evicted && !connection.peer.awaits_reply() &&
+         connection.peer.output.size() < k_max_unsent_bytes) {
     const auto frame = take_frame(rest, k_max_frame_bytes);
     if (frame && !*frame) {
       break;

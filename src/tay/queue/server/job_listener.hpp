@@ -68,7 +68,7 @@ class JobListener {
     // Varve's own producers connect again when they need to. An SDK would report an error.
     bool is_dispensable(Clock::duration idle) const {
       return peer.is_varve && peer.capacity == 0 && !closing && input.empty() &&
-             peer.output.empty() && Clock::now() - read_at >= idle;
+             peer.output.empty() && !peer.awaits_reply() && Clock::now() - read_at >= idle;
     }
   };
 

@@ -1,20 +1,19 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The requests on many jobs. Each handles one page, sorted by id or with `newest` by age, so that
-// other requests do not wait long. `states`, `queues`, `task`, `job_id` and `error` select jobs;
-// `after` is the last reply's `next`. `error` is applied within the page, which may thus be empty
-// although more follow. `held` among the `states` admits only the jobs that a salvage has held.
+// The requests on many jobs. `states`, `queues`, `task`, `job_id`, `error` and `search` select
+// jobs, and `held` among the `states` admits only those that a salvage has held.
+//
+// 1. A pass over the table finds the jobs (job_search.hpp). It takes one step in each round, so
+//    other peers are served and jobs start meanwhile. The peer's own later requests wait.
+// 2. The reply handles one page, sorted by id or with `newest` by age. A page may be short, or
+//    empty, although more follow. A `dry_run` counts during the pass, and has no further page.
+// 3. A request whose `after` is the reply's `next` takes the next page from the same pass.
 #include <algorithm>
-#include <array>
 #include <utility>
 
-#include "base/cursor.hpp"
 #include "base/text_coding.hpp"
-#include "model/job_diagnostic.hpp"
-#include "model/job_queue_format.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
 #include "tay/queue/server/job_protocol.hpp"
-#include "tay/queue/server/job_reports.hpp"
 #include "tay/read/job_values.hpp"
 
 namespace varve::tay {
@@ -24,124 +23,47 @@ namespace {
 constexpr std::uint64_t k_max_listed_jobs = 500;
 constexpr std::size_t k_max_listed_bytes = std::size_t{2} << 20;
 constexpr std::uint64_t k_max_changed_jobs = 2000;
+// Of all passes in one round: about a millisecond.
+constexpr std::uint64_t k_search_step_work = 100'000;
 
-// Ascending in the order of the pages.
-using JobRank = std::array<std::uint64_t, 3>;
-
-JobRank job_rank(const JobId& id, std::uint64_t inserted_at, bool newest) {
-  return {newest ? ~inserted_at : 0, base::u64be(id.data()), base::u64be(id.data() + 8)};
+JobSource source_of(JobEngine& engine) {
+  return {engine.jobs(), engine.errors(), engine.holds(),
+          [&engine](JobEngine::Index index) { return engine.definition(index); }};
 }
 
-// `after` is the hex digits of an id, and with `newest` of its time of insertion too.
-JobRank rank_after(MapFields& in, bool newest) {
-  if (!is_given(in, "after")) {
-    return {};
-  }
-  const auto bytes = base::from_hex(in.text("after"));
-  if (!bytes || bytes->size() != k_id_bytes + (newest ? sizeof(std::uint64_t) : 0)) {
-    in.require(false);
-    return {};
-  }
-  return job_rank(load_id(bytes->data()), newest ? base::u64be(bytes->data() + k_id_bytes) : 0,
-                  newest);
+std::uint64_t limit_of(MapFields& in) {
+  return is_given(in, "limit") ? in.integer("limit") : k_no_limit;
 }
 
-}  // namespace
+bool counts_in_pass(const WireMessage& message, MapFields& in) {
+  return message.type != "jobs" && message.type != "release_jobs" && is_set(in, "dry_run");
+}
 
-Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t max_jobs,
-                            const Holds& holds) {
-  unsigned states = 0;
-  bool only_held = false;
-  for (const ByteSpan item : given_list(in, "states")) {
-    if (in.text_of(item) == "held") {
-      only_held = true;
-      continue;
+// Most listings end with their first page, so only the second one makes a pass for all the rest.
+std::uint64_t wanted_matches(const WireMessage& message, MapFields& in) {
+  if (message.type != "jobs" || (is_given(in, "after") && limit_of(in) > k_max_listed_jobs)) {
+    return k_no_limit;
+  }
+  return std::min(limit_of(in), k_max_listed_jobs);
+}
+
+// The jobs among the search's next `count` matches that are still selected.
+Result<std::vector<JobEngine::Index>> take_page(JobSearch& search, JobEngine& engine,
+                                                std::uint64_t count) {
+  const JobSource source = source_of(engine);
+  std::vector<JobEngine::Index> out;
+  for (; count != 0 && !search.is_empty(); --count) {
+    VARVE_ASSIGN(const auto index, search.take(source));
+    if (index) {
+      out.push_back(*index);
     }
-    const auto state = job_state_of(in.text_of(item));
-    in.require(state.has_value());
-    states |= 1U << static_cast<unsigned>(state.value_or(JobState()));
-  }
-  std::vector<std::optional<std::uint32_t>> queues;
-  for (const ByteSpan item : given_list(in, "queues")) {
-    queues.push_back(table.text_index(in.text_of(item)));
-  }
-  const bool any_task = !is_given(in, "task");
-  const auto task = table.text_index(any_task ? "" : in.text("task"));
-  JobPage out;
-  out.newest = is_set(in, "newest");
-  out.error = is_given(in, "error") ? in.text("error") : "";
-  const JobRank after = rank_after(in, out.newest);
-  const std::uint64_t limit =
-      is_given(in, "limit") ? std::min(in.integer("limit", 1), max_jobs) : max_jobs;
-  JobEngine::Index first = 0;
-  auto end = static_cast<JobEngine::Index>(table.size());
-  if (is_given(in, "job_id")) {
-    const auto only = job_id_of(in.text("job_id"));
-    in.require(only.has_value());
-    first = table.index_of(only.value_or(JobId{})).value_or(end);
-    end = std::min(end, first + 1);
-  }
-  if (!in.good()) {
-    return fail(ErrorCode::invalid_argument, "filter",
-                "`states` and `queues` must be lists of names, `job_id` and `after` job ids, and "
-                "`limit` a positive integer");
-  }
-  std::vector<std::pair<JobRank, JobEngine::Index>> lowest;  // a heap
-  // From the end, where the newest jobs are, so that few of the others enter the heap.
-  for (JobEngine::Index index = end; index-- > first;) {
-    const Job& job = table.jobs()[index];
-    const JobRank rank = job_rank(job.id, job.inserted_at, out.newest);
-    if ((states != 0 && (states >> static_cast<unsigned>(table.shown_state(job)) & 1U) == 0) ||
-        rank <= after || (!any_task && task != job.worker) ||
-        (only_held && !is_on_hold(holds, job)) ||
-        (!queues.empty() && std::ranges::count(queues, std::optional(job.queue)) == 0)) {
-      continue;
-    }
-    ++out.matches;
-    if (lowest.size() == limit && rank < lowest.front().first) {
-      std::ranges::pop_heap(lowest);
-      lowest.pop_back();
-    }
-    if (lowest.size() < limit) {
-      lowest.emplace_back(rank, index);
-      std::ranges::push_heap(lowest);
-    }
-  }
-  std::ranges::sort_heap(lowest);
-  for (const auto& one : lowest) {
-    out.jobs.push_back(one.second);
   }
   return out;
 }
 
-Json page_reply(const JobTable& table, const JobPage& page, std::size_t handled) {
-  Bytes next;
-  if (handled < page.matches) {
-    const Job& last = table.jobs()[page.jobs[handled - 1]];
-    base::ByteWriter cursor(next);
-    cursor.bytes(last.id);
-    if (page.newest) {
-      cursor.u64be(last.inserted_at);
-    }
-  }
-  Json out = Json::object();
-  out.set("matches", page.matches)
-      .set("newest", page.newest)
-      .set("next", next.empty() ? Json() : Json(base::to_hex(next)));
-  return out;
-}
-
-namespace {
-
-bool has_wanted_error(const JobEngine& engine, const JobPage& page, JobEngine::Index index) {
-  if (page.error.empty()) {
-    return true;
-  }
-  const std::string message = engine.last_error(index).value_or(JobError()).message;
-  return model::error_mentions(message.empty()
-                                   ? model::diagnostic_text(engine.job(index).diagnostic)
-                                   : std::string_view(message),
-                               page.error);
+// Whether a predecessor would discard the job again.
+bool is_stopped_dependent(const Result<void>& retry_check) {
+  return !retry_check && retry_check.error().reason == "invalid_transition";
 }
 
 Result<std::string> job_state_line(const JobEngine& engine, JobEngine::Index index,
@@ -158,115 +80,229 @@ Result<std::string> job_state_line(const JobEngine& engine, JobEngine::Index ind
 
 }  // namespace
 
+Result<Json> JobProtocol::select_jobs(Request& request) {
+  VARVE_ASSIGN(JobQuery query, read_job_query(request.in));
+  query.only_held = query.only_held || request.message.type == "release_jobs";
+  std::optional<JobSearch> paused;
+  if (!counts_in_pass(request.message, request.in)) {
+    paused = paused_searches_.take(query);
+  }
+  if (paused) {
+    return answer_page(request, *std::move(paused));
+  }
+  request.peer.selection = {
+      request.message,
+      JobSearch(std::move(query), engine_.jobs(), wanted_matches(request.message, request.in)),
+      engine_.removed_jobs()};
+  return step_selection(request, k_search_step_work);
+}
+
+// The result counts only if the peer no longer has its selection.
+Result<Json> JobProtocol::step_selection(Request& request, std::uint64_t work) {
+  JobPeer::Selection& selection = *request.peer.selection;
+  if (std::exchange(selection.removed_jobs, engine_.removed_jobs()) != engine_.removed_jobs()) {
+    selection.search = JobSearch(selection.search.query(), engine_.jobs(),
+                                 wanted_matches(request.message, request.in));
+    selection.counts = {};
+  }
+  std::function<void(JobEngine::Index)> count;
+  Result<void> counted;
+  if (counts_in_pass(request.message, request.in)) {
+    count = [&](JobEngine::Index index) {
+      if (counted) {
+        counted = count_change(request.message.type, index, selection.counts);
+      }
+    };
+  }
+  const Result<bool> is_complete = selection.search.advance(source_of(engine_), work, count);
+  if (counted && is_complete && !*is_complete) {
+    return Json();
+  }
+  JobPeer::Selection ended = *std::exchange(request.peer.selection, std::nullopt);
+  VARVE_TRY(is_complete);
+  VARVE_TRY(counted);
+  if (count) {
+    return ended.counts.added_to(ended.search.page_members(0), request.message.type);
+  }
+  return answer_page(request, std::move(ended.search));
+}
+
+bool JobProtocol::continue_selections(std::span<JobPeer* const> peers) {
+  paused_searches_.expire(engine_.elapsed_ms());
+  const auto waiting = static_cast<std::uint64_t>(
+      std::ranges::count_if(peers, [](const JobPeer* peer) { return peer->awaits_reply(); }));
+  for (JobPeer* const peer : peers) {
+    if (peer->awaits_reply()) {
+      const WireMessage message = peer->selection->request;  // which outlasts the selection
+      Request request{*peer, message, MapFields(message.value)};
+      send_reply(request, step_selection(request, k_search_step_work / waiting + 1));
+    }
+  }
+  return waiting != 0;
+}
+
+Result<Json> JobProtocol::answer_page(Request& request, JobSearch search) {
+  if (request.message.type == "release_jobs") {
+    return release_page(request, search);
+  }
+  std::uint64_t left = limit_of(request.in);
+  Result<Json> reply = request.message.type == "jobs" ? list_page(request, search, left)
+                                                      : change_page(request, search, left);
+  // A client that has reached its limit may ask for more much later, and expects fresh matches.
+  if (reply && left != 0 && search.can_continue()) {
+    paused_searches_.put(std::move(search), engine_.elapsed_ms());
+  }
+  return reply;
+}
+
 // With `line`, which is "number" or "string" as in --int64, each job also has its line of the
-// state.
-Result<Json> JobProtocol::list_jobs(Request& request) {
-  VARVE_ASSIGN(const JobPage page,
-               select_page(engine_.jobs(), request.in, k_max_listed_jobs, engine_.holds()));
+// state. `searched` distinguishes the reply from that of release 0.9, which ignores `search`.
+Result<Json> JobProtocol::list_page(Request& request, JobSearch& search, std::uint64_t& left) {
+  const JobSource source = source_of(engine_);
   Json jobs = Json::array();
-  std::size_t count = 0;
-  for (std::size_t bytes = 0; count < page.jobs.size() && bytes < k_max_listed_bytes; ++count) {
-    if (!has_wanted_error(engine_, page, page.jobs[count])) {
+  std::uint64_t taken = 0;
+  for (std::size_t bytes = 0;
+       left != 0 && taken < k_max_listed_jobs && bytes < k_max_listed_bytes && !search.is_empty();
+       ++taken) {
+    VARVE_ASSIGN(const auto index, search.take(source));
+    if (!index) {
       continue;
     }
-    VARVE_ASSIGN(Json job, job_json(page.jobs[count], true));
-    if (is_given(request.in, "job_id") && engine_.epoch().result(page.jobs[count]).length != 0) {
-      VARVE_ASSIGN(const ByteSpan value, engine_.result(page.jobs[count]));
+    VARVE_ASSIGN(Json job, job_json(*index, true));
+    if (search.query().id && engine_.epoch().result(*index).length != 0) {
+      VARVE_ASSIGN(const ByteSpan value, engine_.result(*index));
       job.set("result", Json::raw(value_json(value)));
     }
     if (is_given(request.in, "line")) {
       VARVE_ASSIGN(std::string line,
-                   job_state_line(engine_, page.jobs[count], request.in.text("line") == "string"));
+                   job_state_line(engine_, *index, request.in.text("line") == "string"));
       job.set("line", std::move(line));
     }
     std::string text = job.text();
     bytes += text.size();
     jobs.push(Json::raw(std::move(text)));
+    --left;
   }
-  return std::move(page_reply(engine_.jobs(), page, count).set("jobs", std::move(jobs)));
+  Json reply = search.page_members(taken);
+  if (!search.query().search.empty()) {
+    reply.set("searched", true);
+  }
+  return std::move(reply.set("jobs", std::move(jobs)));
 }
 
-// `retry_jobs`, `cancel_jobs` and `stop_jobs`. With `dry_run`, the jobs are only counted.
-Result<Json> JobProtocol::change_jobs(Request& request) {
-  const bool stops = request.message.type == "stop_jobs";
-  const bool cancels = stops || request.message.type == "cancel_jobs";
-  const char* const change = cancels ? "cancelled" : "retried";
-  const bool only_count = is_set(request.in, "dry_run");
-  VARVE_ASSIGN(const JobPage page,
-               select_page(engine_.jobs(), request.in, k_max_changed_jobs, engine_.holds()));
-  std::uint64_t changed = 0;
-  std::uint64_t continuing = 0;
-  std::uint64_t still_running = 0;
-  // Counted first, because the retry of a predecessor resumes them.
-  const auto stopped = std::ranges::count_if(page.jobs, [&](JobEngine::Index index) {
-    const Result<void> allowed = cancels ? Result<void>() : engine_.check_retry(index);
-    return !allowed && allowed.error().reason == "invalid_transition" &&
-           has_wanted_error(engine_, page, index);
-  });
-  const auto change_one = [&](JobEngine::Index index) -> Result<void> {
-    if (only_count && cancels) {
-      return {};
-    }
-    if (only_count) {
-      return engine_.check_retry(index);
-    }
-    if (!stops) {
-      return cancels ? engine_.cancel(index) : engine_.retry_on_request(index);
-    }
-    VARVE_ASSIGN(const Stop outcome, stop_job(index));
-    continuing += outcome == Stop::continues ? 1 : 0;
-    return {};
-  };
-  for (const JobEngine::Index index : page.jobs) {
-    const Job& job = engine_.job(index);
-    if (!has_wanted_error(engine_, page, index) ||
-        (stops && job.state == JobState::cancelled && !runs_.contains(job.id))) {
-      continue;
-    }
-    // A job that cannot be changed, or has just expired, is passed over.
-    if (auto done = change_one(index)) {
-      ++changed;
-    } else if (done.error().reason == k_still_running) {
-      ++still_running;
-    } else if (done.error().code != ErrorCode::invalid_argument) {
-      done.error().message +=
-          "; the selected jobs before " + base::to_hex(engine_.job(index).id) + " were " + change;
-      return std::unexpected(std::move(done).error());
-    }
+// A job that cannot be changed, or has just expired, is passed over.
+Result<void> JobChangeCounts::note(Result<void> change) {
+  if (change) {
+    ++changed;
+  } else if (change.error().reason == k_still_running) {
+    ++still_running;
+  } else if (change.error().code != ErrorCode::invalid_argument) {
+    return change;
   }
-  Json reply = page_reply(engine_.jobs(), page, page.jobs.size()).set(change, changed);
-  if (stops) {
+  return {};
+}
+
+Json JobChangeCounts::added_to(Json reply, std::string_view request_type) const {
+  if (request_type == "retry_jobs") {
+    reply.set("retried", changed).set(k_still_running, still_running).set("dependents", dependents);
+  } else {
+    reply.set("cancelled", changed);
+  }
+  if (request_type == "stop_jobs") {
     reply.set("continuing", continuing);
-  } else if (!cancels) {
-    reply.set(k_still_running, still_running)
-        .set("dependents", static_cast<std::uint64_t>(stopped));
   }
   return reply;
 }
 
+bool JobProtocol::has_nothing_to_stop(JobEngine::Index index) const {
+  const Job& job = engine_.job(index);
+  return job.state == JobState::cancelled && !runs_.contains(job.id);
+}
+
+Result<void> JobProtocol::count_change(std::string_view type, JobEngine::Index index,
+                                       JobChangeCounts& counts) const {
+  if (type == "retry_jobs") {
+    Result<void> allowed = engine_.check_retry(index);
+    counts.dependents += is_stopped_dependent(allowed) ? 1 : 0;
+    return counts.note(std::move(allowed));
+  }
+  if (type == "cancel_jobs" || !has_nothing_to_stop(index)) {
+    ++counts.changed;
+  }
+  return {};
+}
+
+Result<void> JobProtocol::make_change(std::string_view type, JobEngine::Index index,
+                                      JobChangeCounts& counts) {
+  if (type == "retry_jobs") {
+    return counts.note(engine_.retry_on_request(index));
+  }
+  if (type == "cancel_jobs") {
+    return counts.note(engine_.cancel(index));
+  }
+  if (has_nothing_to_stop(index)) {
+    return {};
+  }
+  return counts.note(stop_job(index).transform(
+      [&](Stop outcome) { counts.continuing += outcome == Stop::continues ? 1 : 0; }));
+}
+
+// `retry_jobs`, `cancel_jobs` and `stop_jobs`.
+Result<Json> JobProtocol::change_page(Request& request, JobSearch& search, std::uint64_t& left) {
+  const std::string& type = request.message.type;
+  const bool retries = type == "retry_jobs";
+  VARVE_ASSIGN(const auto page, take_page(search, engine_, std::min(left, k_max_changed_jobs)));
+  left -= page.size();
+  JobChangeCounts counts;
+  // Counted first, because the retry of a predecessor resumes them.
+  for (const JobEngine::Index index : page) {
+    counts.dependents += retries && is_stopped_dependent(engine_.check_retry(index)) ? 1 : 0;
+  }
+  for (const JobEngine::Index index : page) {
+    if (auto done = make_change(type, index, counts); !done) {
+      done.error().message += "; the selected jobs before " + base::to_hex(engine_.job(index).id) +
+                              " were " + (retries ? "retried" : "cancelled");
+      return std::unexpected(std::move(done).error());
+    }
+  }
+  return counts.added_to(search.page_members(page.size()), type);
+}
+
 // All in one page, because each release writes the remaining holds. A predecessor that is missing
 // may never have run, so its dependent is released only by its id; filters name it as `skipped`.
-Result<Json> JobProtocol::release_jobs(Request& request) {
-  const bool only_count = is_set(request.in, "dry_run");
-  VARVE_ASSIGN(JobPage page, select_page(engine_.jobs(), request.in, k_no_limit, engine_.holds()));
-  std::erase_if(page.jobs, [&](JobEngine::Index index) {
-    return !is_on_hold(engine_.holds(), engine_.job(index)) ||
-           !has_wanted_error(engine_, page, index);
-  });
+Result<Json> JobProtocol::release_page(Request& request, JobSearch& search) {
+  VARVE_ASSIGN(auto page, take_page(search, engine_, limit_of(request.in)));
   std::vector<JobId> skipped;
-  std::erase_if(page.jobs, [&](JobEngine::Index index) {
-    if (is_given(request.in, "job_id") || !engine_.has_lost_predecessor(engine_.job(index))) {
+  std::erase_if(page, [&](JobEngine::Index index) {
+    if (search.query().id || !engine_.has_lost_predecessor(engine_.job(index))) {
       return false;
     }
     skipped.push_back(engine_.job(index).id);
     return true;
   });
-  if (!only_count && !page.jobs.empty()) {
-    VARVE_TRY(engine_.release_holds(page.jobs));
+  if (!is_set(request.in, "dry_run") && !page.empty()) {
+    VARVE_TRY(engine_.release_holds(page));
   }
   return std::move(Json::object()
-                       .set("released", std::uint64_t{page.jobs.size()})
+                       .set("released", std::uint64_t{page.size()})
                        .set("skipped", job_ids_json(skipped)));
+}
+
+// For a client that awaits many results. An unknown job counts as ended, so that its waiter asks.
+Result<Json> JobProtocol::ended_jobs(Request& request) {
+  std::vector<JobId> ended;
+  for (const ByteSpan item : request.in.list("job_ids")) {
+    const auto id = job_id_of(request.in.text_of(item));
+    request.in.require(id.has_value());
+    const Job* const job = engine_.jobs().find(id.value_or(JobId{}));
+    if (id && (job == nullptr || is_terminal(job->state))) {
+      ended.push_back(*id);
+    }
+  }
+  if (!request.in.good()) {
+    return bad_call("job_id", "`job_ids` must be a list of job ids");
+  }
+  return std::move(Json::object().set("job_ids", job_ids_json(ended)));
 }
 
 }  // namespace varve::tay

@@ -50,6 +50,7 @@
 #include "tay/queue/engine/scheduler.hpp"
 #include "tay/queue/server/declarations.hpp"
 #include "tay/queue/server/job_quarantine.hpp"
+#include "tay/queue/server/job_search.hpp"
 #include "tay/queue/server/job_wire.hpp"
 #include "tay/queue/server/worker_schedules.hpp"
 #include "varve/tay_listen.hpp"
@@ -62,6 +63,18 @@ inline constexpr std::size_t k_max_named_tasks = 500;      // in one frame
 inline constexpr std::size_t k_max_reported_bytes = 8192;  // of each text of an error
 // How long a worker that has no free slot gets no job, and a refused write waits.
 inline constexpr std::uint64_t k_dispatch_pause_ms = 500;
+
+// What a request that changes many jobs has done, or would do.
+struct JobChangeCounts {
+  std::uint64_t changed = 0;
+  std::uint64_t continuing = 0;     // stopped jobs whose functions cannot be ended
+  std::uint64_t still_running = 0;  // not retried for that reason
+  std::uint64_t dependents = 0;     // not retried, because a predecessor has discarded them
+
+  // Returns the errors that end the request.
+  Result<void> note(Result<void> change);
+  Json added_to(Json reply, std::string_view request_type) const;
+};
 
 // One connection, as the protocol sees it.
 struct JobPeer {
@@ -100,6 +113,14 @@ struct JobPeer {
 
     bool is_local() const { return duration_ms == 0; }
   };
+  // A request whose pass over the table is incomplete; see job_pages.cpp.
+  struct Selection {
+    WireMessage request;
+    JobSearch search;
+    std::uint64_t removed_jobs = 0;  // JobEngine's, when the pass began
+    JobChangeCounts counts = {};     // of a dry run
+  };
+  std::optional<Selection> selection;
   std::string output;
   bool greeted = false;
   std::uint64_t capacity = 0;
@@ -133,6 +154,8 @@ struct JobPeer {
   std::string label() const {
     return process.empty() ? runtime : host + ':' + process.substr(0, process.find(':'));
   }
+  // The caller passes it no further frame meanwhile.
+  bool awaits_reply() const { return selection.has_value(); }
   bool has_timed_lease() const { return lease && !lease->is_local(); }
   // For a run that has yet to get its number.
   RunOwner as_owner() const;
@@ -148,8 +171,11 @@ class JobProtocol {
   JobProtocol(JobEngine& engine, Scheduler& scheduler, std::string store_token,
               bool crash_counts_as_attempt, ListenOptions options);
 
-  // Answers one frame. After an error the caller closes the connection.
+  // Answers one frame, unless the peer then awaits_reply(). After an error the caller closes the
+  // connection.
   Result<void> handle(JobPeer& peer, std::string_view frame);
+  // Takes a step towards the replies that peers await, as dispatch() does. False if there are none.
+  bool continue_selections(std::span<JobPeer* const> peers);
   // Gives the peer's jobs back, unless it has a lease. `lost`: the peer ended the connection, not
   // the owner. A peer with a lease must keep its address until this call.
   void disconnect(JobPeer& peer, bool lost);
@@ -201,6 +227,14 @@ class JobProtocol {
     MapFields in;
   };
 
+  struct Route {
+    std::string_view request;
+    std::string_view reply;
+    Result<Json> (JobProtocol::*answer)(Request&);
+  };
+  // Null for an unknown type of request.
+  static const Route* route_of(std::string_view type);
+
   Result<Json> hello(Request& request);
   Result<Json> change_tasks(Request& request);
   Result<Json> enqueue(Request& request);
@@ -216,10 +250,10 @@ class JobProtocol {
   Result<Json> cancel_schedule(Request& request);
   Result<Json> list_schedules(Request& request);
   Result<Json> schedule_status(Request& request);
-  Result<Json> list_jobs(Request& request);
-  Result<Json> change_jobs(Request& request);
-  Result<Json> release_jobs(Request& request);
+  Result<Json> select_jobs(Request& request);
+  Result<Json> ended_jobs(Request& request);
   Result<Json> policies(Request& request);
+  Result<Json> set_policies(Request& request);
   Result<Json> report(Request& request);
   Result<Json> heartbeat(Request& request);
   Result<Json> unclaimed(Request& request);
@@ -229,6 +263,19 @@ class JobProtocol {
   Result<Json> resume(Request& request);
   Result<Json> timed_out(Request& request);
   Result<Json> end_lease(Request& request);
+
+  void send_reply(const Request& request, Result<Json> reply);
+
+  // See job_pages.cpp. A page takes its jobs off `left`, which is the rest of the request's limit.
+  Result<Json> step_selection(Request& request, std::uint64_t work);
+  Result<Json> answer_page(Request& request, JobSearch search);
+  Result<Json> list_page(Request& request, JobSearch& search, std::uint64_t& left);
+  Result<Json> change_page(Request& request, JobSearch& search, std::uint64_t& left);
+  Result<Json> release_page(Request& request, JobSearch& search);
+  bool has_nothing_to_stop(JobEngine::Index index) const;
+  Result<void> count_change(std::string_view type, JobEngine::Index index,
+                            JobChangeCounts& counts) const;
+  Result<void> make_change(std::string_view type, JobEngine::Index index, JobChangeCounts& counts);
 
   Result<void> grant_lease(Request& request);
   void give_lease(JobPeer& peer, const JobPeer::Lease& lease);
@@ -261,6 +308,8 @@ class JobProtocol {
   Ending ending_of(Request& request, const JobPeer::Run& run);
   // Unset unless the job is executing, and its worker is known.
   std::optional<JobAttempt> current_attempt(const Job& job) const;
+  // Adds `still_running` if the job's function continues after its run has ended.
+  void add_continuing_function(Json& out, const Job& job) const;
   void note_run(const JobPeer& peer, const Job& job);
   // Without a `traceback`, the summary is the server's own.
   void note_failure(const JobId& id, const std::string& summary,
@@ -330,6 +379,7 @@ class JobProtocol {
   std::map<JobId, std::uint64_t> stops_;  // with the time until which workers hear of each
   std::vector<std::string> notes_;
   WorkerSchedules worker_schedules_;
+  PausedSearches paused_searches_;
   std::map<std::string, std::uint64_t> quiet_until_ms_;  // by the reason of a refusal
 };
 

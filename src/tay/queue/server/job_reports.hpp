@@ -3,23 +3,10 @@
 // the same ones as the store's owner.
 #pragma once
 
-#include "tay/payload/map_fields.hpp"
 #include "tay/queue/engine/job_engine.hpp"
 #include "varve/json.hpp"
 
 namespace varve::tay {
-
-struct JobPage {
-  bool newest = false;
-  std::string_view error;
-  std::vector<JobEngine::Index> jobs;
-  std::uint64_t matches = 0;  // on this and all later pages
-};
-// The page that a request of job_pages.cpp selects. Errors: invalid_argument, reason `filter`.
-Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t max_jobs,
-                            const Holds& holds = {});
-// `matches`, `newest` and `next`, once the first `handled` jobs of the page are done.
-Json page_reply(const JobTable& table, const JobPage& page, std::size_t handled);
 
 // Without `full`, only the members that Tay's SDK reads.
 Json job_members(const JobCopy& copy, const std::optional<JobError>& error, bool full);

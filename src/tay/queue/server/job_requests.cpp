@@ -4,11 +4,11 @@
 #include <array>
 #include <utility>
 
+#include "base/assert.hpp"
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
-#include "tay/queue/files/policy_file.hpp"
 #include "tay/queue/server/job_protocol.hpp"
 #include "tay/queue/server/job_reports.hpp"
 #include "tay/queue/server/job_socket.hpp"
@@ -65,12 +65,7 @@ Json schedule_json(const ScheduleInfo& schedule) {
   return out;
 }
 
-Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
-  struct Route {
-    std::string_view request;
-    std::string_view reply;
-    Result<Json> (JobProtocol::*answer)(Request&);
-  };
+const JobProtocol::Route* JobProtocol::route_of(std::string_view type) {
   static constexpr std::array k_routes = {
       Route{"hello", "hello_ok", &JobProtocol::hello},
       Route{"register_tasks", "tasks_registered", &JobProtocol::change_tasks},
@@ -91,13 +86,15 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
       Route{"cancel_schedule", "schedule_cancelled", &JobProtocol::cancel_schedule},
       Route{"schedules", "schedules", &JobProtocol::list_schedules},
       Route{"schedule_status", "schedule_status", &JobProtocol::schedule_status},
-      Route{"jobs", "jobs", &JobProtocol::list_jobs},
-      Route{"retry_jobs", "jobs_retried", &JobProtocol::change_jobs},
-      Route{"cancel_jobs", "jobs_cancelled", &JobProtocol::change_jobs},
-      Route{"stop_jobs", "jobs_stopped", &JobProtocol::change_jobs},
-      Route{"release_jobs", "jobs_released", &JobProtocol::release_jobs},
+      Route{"jobs", "jobs", &JobProtocol::select_jobs},
+      Route{"retry_jobs", "jobs_retried", &JobProtocol::select_jobs},
+      Route{"cancel_jobs", "jobs_cancelled", &JobProtocol::select_jobs},
+      Route{"stop_jobs", "jobs_stopped", &JobProtocol::select_jobs},
+      Route{"release_jobs", "jobs_released", &JobProtocol::select_jobs},
+      Route{"ended_jobs", "ended_jobs", &JobProtocol::ended_jobs},
       Route{"policies", "policies", &JobProtocol::policies},
       Route{"set_policy", "policies", &JobProtocol::policies},
+      Route{"set_policies", "policies_set", &JobProtocol::set_policies},
       Route{"started", "accepted", &JobProtocol::report},
       Route{"succeeded", "accepted", &JobProtocol::report},
       Route{"failed", "accepted", &JobProtocol::report},
@@ -110,14 +107,20 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
       Route{"timed_out", "accepted", &JobProtocol::timed_out},
       Route{"end_lease", "lease_ended", &JobProtocol::end_lease},
   };
+  const auto found = std::ranges::find(k_routes, type, &Route::request);
+  return found != k_routes.end() ? &*found : nullptr;
+}
+
+Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
+  VARVE_ASSERT(!peer.awaits_reply());
   VARVE_ASSIGN(const WireMessage message, decode_message(frame));
-  const auto route = std::ranges::find(k_routes, message.type, &Route::request);
+  const Route* const route = route_of(message.type);
   Request request{peer, message, MapFields(message.value)};
   if (message.type != "renew") {  // which a supervisor also sends for a frozen process
     peer.heard_at_ms = engine_.attended_ms();
   }
   Result<Json> reply;
-  if (route == k_routes.end()) {
+  if (route == nullptr) {
     reply = bad_call(reasons::k_unknown_type, "this type of message is not known");
   } else if (peer.greeted == (message.type == "hello")) {
     reply = bad_call("handshake", "`hello` must be the first request, and only the first");
@@ -126,10 +129,21 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
   } else {
     reply = (this->*route->answer)(request);
   }
+  send_reply(request, std::move(reply));
+  return {};
+}
+
+void JobProtocol::send_reply(const Request& request, Result<Json> reply) {
+  JobPeer& peer = request.peer;
+  const WireMessage& message = request.message;
+  if (peer.awaits_reply()) {
+    return;
+  }
   if (reply) {
     // Another thread of the worker sends these, and would never read a reply.
     if (!peer.sends_heartbeats || message.type != "heartbeat") {
-      append_frame(peer.output, route->reply, message.request_id, *std::move(reply));
+      append_frame(peer.output, route_of(message.type)->reply, message.request_id,
+                   *std::move(reply));
     }
   } else {
     if (message.type == "enqueue") {
@@ -138,7 +152,6 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
     append_frame(peer.output, "error", message.request_id,
                  Json::object().set("error", error_json(reply.error())));
   }
-  return {};
 }
 
 void JobProtocol::note_refusal(const Error& error) {
@@ -301,6 +314,7 @@ Result<Json> JobProtocol::job_json(JobEngine::Index index, bool full) const {
   }
   const std::optional<JobAttempt> current = current_attempt(stored);
   add_job_notes(job, stored, engine_.errors(), engine_.terms(), current ? &*current : nullptr);
+  add_continuing_function(job, stored);
   if (const Id* const holder = engine_.lock_holder(stored)) {
     job.set("lock_holder", base::to_hex(*holder));
   }
@@ -386,21 +400,6 @@ Result<Json> JobProtocol::cancel_or_retry(Request& request) {
                                               : engine_.cancel(index));
     return job_reply(request, index);
   });
-}
-
-// `set_policy` first changes the given members of one queue's policy.
-Result<Json> JobProtocol::policies(Request& request) {
-  if (request.message.type == "set_policy") {
-    const std::string queue(request.in.text("queue"));
-    const bool resets = is_set(request.in, "reset");
-    VARVE_ASSIGN(const QueuePolicy policy,
-                 changed_policy(resets ? QueuePolicy() : engine_.policies()[queue],
-                                request.in.map("policy")));
-    VARVE_TRY(engine_.set_policy(queue, policy));
-    return policies_json(engine_.policies())
-        .set("has_jobs", engine_.jobs().text_index(queue).has_value());
-  }
-  return policies_json(engine_.policies());
 }
 
 Result<Json> JobProtocol::schedule(Request& request) {

@@ -21,6 +21,7 @@ class OwnerConnection {
   OwnerConnection(io::Descriptor socket, std::chrono::milliseconds lifetime)
       : socket_(std::move(socket)), deadline_(std::chrono::steady_clock::now() + lifetime) {}
 
+  void extend(std::chrono::milliseconds more) { deadline_ += more; }
   // False unless every byte was sent.
   bool send(std::string_view frames) const;
   // The JSON text of the next frame; unset if none came. The deadline and interruptions are checked

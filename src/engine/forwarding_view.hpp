@@ -6,12 +6,13 @@
 #include <string>
 #include <utility>
 
+#include "model/growing_view.hpp"
 #include "model/snapshot.hpp"
 #include "varve/store.hpp"
 
 namespace varve::model {
 
-class ForwardingView : public StoreView, public SnapshotView {
+class ForwardingView : public StoreView, public SnapshotView, public GrowingView {
  public:
   explicit ForwardingView(std::unique_ptr<StoreView> inner) : inner_(std::move(inner)) {}
 
@@ -63,6 +64,8 @@ class ForwardingView : public StoreView, public SnapshotView {
     VARVE_TRY(prepare());
     return share_snapshot(*inner_, snapshot);
   }
+  bool can_grow() const override { return model::can_grow(*inner_); }
+  Growth grow() override { return model::grow(*inner_); }
 
  protected:
   StoreView& inner() const { return *inner_; }

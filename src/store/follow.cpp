@@ -18,9 +18,9 @@
 #include "model/snapshot.hpp"
 #include "model/typed_tables.hpp"
 #include "store/backup/backup_directory.hpp"
-#include "store/change_watch.hpp"
 #include "store/complete_scan.hpp"
 #include "store/continued_scan.hpp"
+#include "store/followed_store.hpp"
 #include "store/landmark.hpp"
 
 namespace varve::store {
@@ -118,17 +118,13 @@ class Follower {
       return fail(ErrorCode::invalid_argument, "from",
                   std::string(format_.name()) + " records have no times; start at `now` instead");
     }
-    ChangeWatch store(files_, request_.path);
     FollowClock::time_point last_news = FollowClock::now();
     std::chrono::milliseconds wait = k_shortest_wait;
     while (left_ != 0) {
-      if (store.changed()) {
-        auto looked = look();
+      if (store_.changed()) {
+        Result<void> looked = look();
         const bool has_reader = output_.flush();
-        VARVE_ASSIGN(const bool settled, std::move(looked));
-        if (!settled) {
-          store.forget();
-        }
+        VARVE_TRY(std::move(looked));
         if (!has_reader || left_ == 0) {
           break;
         }
@@ -148,15 +144,15 @@ class Follower {
   }
 
  private:
-  // One look from the cursor on. False if the store changed under it: look again.
-  Result<bool> look() {
+  // One look from the cursor on. If the store changed under it, the next one tries again.
+  Result<void> look() {
     const std::optional<std::uint64_t> last_before = last_read();
     const std::uint64_t left_before = left_;
-    auto looked = look_once();
+    auto looked = store_.read(std::bind_front(&Follower::look_once, this));
     news_ = left_ != left_before || last_read() != last_before;
     if (looked) {
       failing_since_.reset();
-      return true;
+      return {};
     }
     if (broken_ || !passes(looked.error())) {
       return std::unexpected(std::move(looked).error());
@@ -168,7 +164,7 @@ class Follower {
     if (now - *failing_since_ > k_max_failing_time) {
       return std::unexpected(std::move(looked).error());
     }
-    return false;
+    return {};
   }
 
   std::optional<std::uint64_t> last_read() const {
@@ -322,30 +318,29 @@ class Follower {
     }
   }
 
-  Result<void> look_once() {
-    VARVE_ASSIGN(const auto view, open());
-    if (view->schema(Face::log).find("tenant") >= 0) {
+  Result<void> look_once(StoreView& view) {
+    if (view.schema(Face::log).find("tenant") >= 0) {
       return fail(ErrorCode::invalid_argument, "tenants",
                   "this directory contains one log per tenant; follow one tenant's directory",
                   request_.path);
     }
     model::Snapshot held;  // the scans that find the start share what they learn about the files
     if (!has_looked_) {
-      VARVE_ASSIGN(held, model::hold_snapshot(*view));
+      VARVE_ASSIGN(held, model::hold_snapshot(view));
     }
     if (!scan_) {
-      VARVE_TRY(request_.from_end ? start_at_end(*view) : start_at_time(*view));
+      VARVE_TRY(request_.from_end ? start_at_end(view) : start_at_time(view));
     }
     if (!scan_ || left_ == 0) {
       return {};
     }
-    VARVE_TRY(check_landmark(*view));
-    VARVE_TRY(report_listed_gaps(*view));
-    model::FunctionSink sink([&](const Batch& batch) { return print(*view, batch); });
-    VARVE_ASSIGN(const ScanSummary summary, scan_->run(*view, rows_, sink, findings_));
+    VARVE_TRY(check_landmark(view));
+    VARVE_TRY(report_listed_gaps(view));
+    model::FunctionSink sink([&](const Batch& batch) { return print(view, batch); });
+    VARVE_ASSIGN(const ScanSummary summary, scan_->run(view, rows_, sink, findings_));
     note_verdict(summary);
     if (!has_looked_ && !request_.cursor && left_ == request_.scan.limit) {
-      VARVE_TRY(warn_if_start_is_ahead(*view));
+      VARVE_TRY(warn_if_start_is_ahead(view));
     }
     has_looked_ = true;
     // A start past the end may be a mistake, so it does not become a place to continue at.
@@ -455,6 +450,7 @@ class Follower {
   io::FileSystem& files_;
   const FollowRequest& request_;
   FollowOutput& output_;
+  FollowedStore store_{files_, request_.path, std::bind_front(&Follower::open, this)};
   NewFindings findings_;
   // For the reads that find the start or complete a batch, and the damage that they have met.
   model::FindingTap watched_{&findings_, std::bind_front(&Follower::judge_outside_scan, this)};

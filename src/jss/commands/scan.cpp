@@ -45,9 +45,9 @@ std::uint64_t checksum_before(const Archive& archive, std::size_t member) {
 Result<bool> resume_at(Archive& archive, const BlockBookmark& last, ArchiveSegments::Place& start,
                        LogOrder& order) {
   const std::vector<Member>& members = archive.members();
-  const auto member = std::ranges::find(members, last.label, &Member::label);
+  const auto member = std::ranges::lower_bound(members, last.label, {}, &Member::label);
   const auto index = static_cast<std::size_t>(member - members.begin());
-  if (member == members.end() ||
+  if (member == members.end() || member->label != last.label ||
       (last.blocks == 0 && last.checksum_before != checksum_before(archive, index))) {
     return false;
   }

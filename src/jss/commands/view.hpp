@@ -14,7 +14,10 @@ namespace varve::jss {
 
 class Fold;
 
-class View final : public StoreView, public model::SnapshotView, public IndexedView {
+class View final : public StoreView,
+                   public model::SnapshotView,
+                   public model::GrowingView,
+                   public IndexedView {
  public:
   View(std::unique_ptr<Archive> archive, OpenOptions options);
 
@@ -34,6 +37,8 @@ class View final : public StoreView, public model::SnapshotView, public IndexedV
   Result<Json> snapshot_plan(const ScanRequest& request, std::string_view body) override;
   Result<model::Snapshot> hold() override;
   Result<void> share(model::Snapshot& snapshot) override;
+  bool can_grow() const override { return archive_->can_grow(); }
+  model::Growth grow() override { return archive_->grow(); }
 
   const Archive& archive() const { return *archive_; }
   Archive& indexed_archive() override { return *archive_; }

@@ -157,8 +157,8 @@ bool Archive::has_sealed_more() const {
     return true;
   }
   if (last_state_ == SegmentState::sealed) {
-    const auto now = list_segments(*directory_);
-    return !now || now->empty() || now->back().name != last_label_;
+    // Retention removes the last member before its successor.
+    return !has_no_next_segment() || !directory_->identity_of(last_label_);
   }
   const auto file = open_by_name(last_label_);
   std::array<std::byte, k_header_bytes> raw{};
@@ -214,6 +214,8 @@ void Archive::take_over(const Archive& old) {
 
 void Archive::forget_unsealed() {
   pins_.reset();
+  stamp_.reset();
+  outline_.reset();
   std::erase_if(members_,
                 [](const Member& member) { return member.head.state != SegmentState::sealed; });
 }
@@ -246,6 +248,7 @@ Result<bool> Archive::still_same(std::size_t index) {
   }
   VARVE_ASSIGN(auto file, file_of(index));
   VARVE_ASSIGN(const auto segment, SegmentFile::adopt(std::move(file), member.name));
+  has_reread_ = true;
   member.hash_holds = member.index_confirms = false;
   VARVE_ASSIGN(member.head, read_head(*segment));
   member.identity = segment->identity();
@@ -271,6 +274,7 @@ Result<std::shared_ptr<OpenSegment>> Archive::open_file(std::size_t index) {
                                   same ? std::optional(member.identity.size_bytes) : std::nullopt));
   // Cut since the store was opened, the smaller size is the horizon from now on.
   if (!same || segment->file->size() < member.identity.size_bytes) {
+    has_reread_ = true;
     member.hash_holds = member.index_confirms = false;
     VARVE_ASSIGN(SegmentHead head, read_head(*segment->file));
     if (!same && !replaced_ && (!is_rewrite(member.head, head) || has_sealed_more())) {

@@ -7,6 +7,7 @@
 //    unlink, so they do not disturb the reader and never wait for it.
 // 3. A segment that is not pinned is opened by name, in the generation that it has by then.
 //    replaced() reports whether that can have cost a live record.
+// 4. grow() moves the end of the active segment, as long as nothing else has changed.
 #pragma once
 
 #include <atomic>
@@ -21,6 +22,7 @@
 #include "jss/codec/footer.hpp"
 #include "jss/read/segment_file.hpp"
 #include "jss/read/walker.hpp"
+#include "model/growing_view.hpp"
 #include "model/log_extent.hpp"
 #include "model/snapshot.hpp"
 #include "varve/batch.hpp"
@@ -60,6 +62,13 @@ struct OpenSegment {
   bool trusted() const { return footer != nullptr && footer->trusted; }
   // The entry of a block of a trusted segment.
   const IndexEntry& entry(std::size_t block) const { return (*footer->index)[block]; }
+};
+
+// What the names and headers of the members say about the log.
+struct ArchiveOutline {
+  std::vector<model::SegmentBounds> sealed;  // of those that have had rows
+  // The members that follow a missing name or an unsealed segment. Only they can follow a hole.
+  std::vector<std::size_t> after_breaks;
 };
 
 class ArchiveMemory;
@@ -131,6 +140,15 @@ class Archive {
   // Another look at the same archive.
   Result<std::unique_ptr<Archive>> as_it_is_now() const;
 
+  // These take the same time for any number of segments.
+  bool can_grow() const;
+  // Whether a new listing would have the same members and gaps, whatever has become of the last
+  // member. False if in doubt. It misses a write into a sealed segment in the archive's middle.
+  bool has_same_members() const;
+  model::Growth grow();
+  // Computed for each call, unless grow() has kept it.
+  std::shared_ptr<const ArchiveOutline> outline() const;
+
   // Whether the file under a sealed member's name still is the one that was seen, to its size and
   // times. If not, its header is read anew and nothing else that was known of it is believed.
   Result<bool> still_same(std::size_t member);
@@ -148,15 +166,23 @@ class Archive {
 
  private:
   struct Pins;
+  // Taken before the listing.
+  struct Stamp {
+    io::FileIdentity directory;
+    std::optional<io::FileIdentity> root;  // what path() named, unless the caller checks that
+  };
 
   Archive(io::FileSystem& files, std::string path, std::shared_ptr<ArchiveMemory> memory)
       : files_(files), path_(std::move(path)), memory_(std::move(memory)) {}
   std::unique_ptr<Archive> copy_over(io::FileSystem& files) const;
-  Result<void> add_directory();
+  Result<void> add_directory(const io::FileIdentity& root, std::int64_t began_ns);
+  // `began_ns`: a time before `root` was read.
+  void stamp_directory(std::optional<io::FileIdentity> root, std::int64_t began_ns);
   Result<void> add_members(const std::vector<io::DirectoryEntry>& entries,
                            const Archive* earlier = nullptr, bool skips_links = false);
   Result<void> require_members() const;
   bool has_sealed_more() const;
+  bool has_no_next_segment() const;  // false if in doubt
   Result<std::unique_ptr<io::File>> open_by_name(const std::string& label) const;
   Result<std::shared_ptr<const io::File>> file_of(std::size_t member) const;
   Result<void> add_member(std::string name, std::string label, std::unique_ptr<io::File> file);
@@ -176,6 +202,13 @@ class Archive {
   SegmentState last_state_ = SegmentState::refused;
   std::weak_ptr<const Pins> pins_;
   LogReader log_reader_;
+
+  // For grow(). A copy has none of these.
+  std::optional<Stamp> stamp_;                 // nullopt if a change might not show in it
+  std::optional<io::FileIdentity> gaps_file_;  // nullopt if there is none
+  std::atomic<bool> has_reread_ = false;       // a member's header, since the listing
+  bool is_end_settled_ = false;                // any write to the last member will show
+  std::shared_ptr<const ArchiveOutline> outline_;
 };
 
 }  // namespace varve::jss

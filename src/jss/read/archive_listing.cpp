@@ -52,9 +52,10 @@ const Member* find_unchanged(const Archive* earlier, const io::DirectoryEntry& e
 Result<std::unique_ptr<Archive>> Archive::open(io::FileSystem& files, const std::string& path,
                                                std::shared_ptr<ArchiveMemory> memory) {
   std::unique_ptr<Archive> archive(new Archive(files.anchored(), path, std::move(memory)));
+  const std::int64_t began_ns = io::system_environment().now_ns();
   VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
   if (identity.type == io::FileType::directory) {
-    VARVE_TRY(archive->add_directory());
+    VARVE_TRY(archive->add_directory(identity, began_ns));
     return archive;
   }
   VARVE_ASSIGN(auto file, files.open_file(path, io::OpenMode::read));
@@ -72,6 +73,7 @@ Result<std::unique_ptr<Archive>> Archive::list(io::FileSystem& files,
     archive->members_.front().name = *place->single_file;
   } else {
     archive->directory_ = {place, &directory};
+    archive->stamp_directory(std::nullopt, io::system_environment().now_ns());
     VARVE_ASSIGN(const auto entries, list_entries(directory));
     VARVE_TRY(archive->add_members(entries, earlier, skips_links));
   }
@@ -85,14 +87,16 @@ Result<std::unique_ptr<Archive>> Archive::list(io::FileSystem& files,
   return archive;
 }
 
-Result<void> Archive::add_directory() {
+Result<void> Archive::add_directory(const io::FileIdentity& root, std::int64_t began_ns) {
   VARVE_ASSIGN(directory_, files_.open_directory(path_));
+  stamp_directory(root, began_ns);
   VARVE_ASSIGN(auto entries, list_entries(*directory_));
   has_folders_ = std::ranges::any_of(entries, [](const io::DirectoryEntry& e) {
     return e.identity.type == io::FileType::directory;
   });
   if (has_segments_below(entries)) {
     VARVE_ASSIGN(directory_, directory_->open_directory(k_segments_directory));
+    stamp_directory(root, began_ns);
     VARVE_ASSIGN(entries, list_entries(*directory_));
     prefix_ = "segments/";
   }
@@ -136,6 +140,7 @@ Result<void> Archive::add_members(const std::vector<io::DirectoryEntry>& entries
       continue;
     }
     if (entry.name == k_gaps_note_name) {
+      gaps_file_ = entry.identity;
       VARVE_ASSIGN(gaps_, read_gaps(*directory_));
       for (const model::Gap& gap : open_gaps(gaps_)) {
         notes_.push_back(recorded_gap_finding(gap, prefix_ + entry.name));

@@ -67,15 +67,7 @@ Result<std::uint64_t> first_kept_seq(Archive& archive) {
 }  // namespace
 
 std::vector<model::SegmentBounds> sealed_bounds(const Archive& archive) {
-  std::vector<model::SegmentBounds> bounds;
-  for (const Member& member : archive.members()) {
-    const Header& header = member.head.header;
-    if (member.head.state == SegmentState::sealed && header.max_seq != 0) {
-      bounds.push_back({member.number.value_or(0), header.min_seq, header.max_seq,
-                        header.min_witnessed_at, header.max_witnessed_at});
-    }
-  }
-  return bounds;
+  return archive.outline()->sealed;
 }
 
 model::Gap RowGap::gap(std::string cause) const {
@@ -166,8 +158,8 @@ Result<model::LogExtent> outer_extent(Archive& archive) {
 
 Result<model::LogExtent> log_extent(Archive& archive) {
   VARVE_ASSIGN(model::LogExtent extent, outer_extent(archive));
-  const std::size_t count = archive.members().size();
-  for (std::size_t at = 1; at < count; ++at) {
+  const auto outline = archive.outline();
+  for (const std::size_t at : outline->after_breaks) {
     VARVE_ASSIGN(auto hole, hole_before(archive, at));
     if (hole) {
       extent.holes.push_back(std::move(hole->gap));
@@ -189,7 +181,7 @@ GapWarnings gap_warnings(const Archive& archive, const Predicate& predicate, Fac
   if (archive.gaps().empty()) {
     return {{}, {}, predicate, "", findings};
   }
-  return {face == Face::log ? archive.gaps() : open_gaps(archive.gaps()), sealed_bounds(archive),
+  return {face == Face::log ? archive.gaps() : open_gaps(archive.gaps()), archive.outline()->sealed,
           predicate, archive.prefix() + std::string(k_gaps_note_name), findings};
 }
 

@@ -346,8 +346,8 @@ class Pass {
       return std::nullopt;
     }
     const bool writes = is_last_chunk_ && !options_.dry_run;
-    VARVE_ASSIGN(const StorePlace home, open_place(files_, path_));
-    VARVE_ASSIGN(const HeldSegment held, hold_segment(*archive_, member, *home.directory, writes));
+    VARVE_ASSIGN(const auto home, files_.open_directory(place_.directory->path()));
+    VARVE_ASSIGN(const HeldSegment held, hold_segment(*archive_, member, *home, writes));
     if (marks.any() && marks.checksum != held.header().checksum) {
       return fail(ErrorCode::locked, reasons::k_changed,
                   "another process has rewritten this segment; try again later",
@@ -376,7 +376,7 @@ class Pass {
     RewrittenSegment report;
     report.name = archive_->members()[member].name;
     report.bytes_before = held.segment->file->size();
-    VARVE_ASSIGN(report.saved_aside, save_unknown_bytes(held, *home.directory, options_.dry_run));
+    VARVE_ASSIGN(report.saved_aside, save_unknown_bytes(held, *home, options_.dry_run));
     if (!writes) {
       count(marks, report);
       return report;
@@ -384,7 +384,7 @@ class Pass {
     kept.free_bytes = 0;
     std::vector<std::uint32_t> changed;
     IndexWriter writer(held.header());
-    IndexWriter* const index = home.directory->identity_of(k_index_folder) ? &writer : nullptr;
+    IndexWriter* const index = home->identity_of(k_index_folder) ? &writer : nullptr;
     const auto build = [&](StagedSegment& staged) -> Result<void> {
       VARVE_TRY(write_anew(held, marks, kept, staged, index));
       changed = count(marks, report);
@@ -392,7 +392,7 @@ class Pass {
     };
     const auto rows = [&] { return held.header().event_count - report.rows_dropped; };
     VARVE_ASSIGN(report.bytes_after,
-                 replace_segment(*home.directory, archive_->members()[member].label,
+                 replace_segment(*home, archive_->members()[member].label,
                                  {build, rows, threads_a_segment_, &changed, index}));
     return report;
   }

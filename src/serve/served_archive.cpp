@@ -10,6 +10,7 @@
 #include "base/reasons.hpp"
 #include "base/start_thread.hpp"
 #include "io/same_state.hpp"
+#include "io/settled.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/snapshot_plan.hpp"
@@ -18,8 +19,6 @@ namespace varve::serve {
 
 namespace {
 
-// A change of a directory within this time of being listed may have left its time as it was.
-constexpr std::int64_t k_settling_ns = 100'000'000;
 // How often sealed segments are looked at although the directory has not changed.
 constexpr std::chrono::seconds k_look_at_all_every{2};
 
@@ -95,9 +94,9 @@ Result<bool> ServedArchive::still_true() {
 Result<void> ServedArchive::relist() {
   settled_ = false;  // so that a failed listing is repeated
   VARVE_ASSIGN(listed_identity_, place_->directory->identity());
-  const std::int64_t age_ns = io::system_environment().now_ns() - listed_identity_.changed_ns;
+  const bool is_settled = io::is_settled(listed_identity_, io::system_environment().now_ns());
   VARVE_ASSIGN(auto fresh, jss::Archive::list(files_, place_, list_.get()));
-  settled_ = age_ns > k_settling_ns;
+  settled_ = is_settled;
   // The planners stay valid as long as the list is the same object.
   const auto same = [](const jss::Member& a, const jss::Member& b) {
     return a.label == b.label && io::same_state(a.identity, b.identity) && a.head.raw == b.head.raw;

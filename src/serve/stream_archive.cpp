@@ -59,6 +59,10 @@ Result<StreamSegments> StreamArchive::look(const StreamSegments& before) const {
   return jss::Archive::list(shared_->files, place(), before.get());
 }
 
+bool StreamArchive::has_same_members(const jss::Archive& listed) const {
+  return listed.directory() == place()->directory.get() && listed.has_same_members();
+}
+
 Result<std::shared_ptr<jss::OpenSegment>> StreamArchive::open(const jss::Member& segment) const {
   auto out = std::make_shared<jss::OpenSegment>();
   VARVE_ASSIGN(auto file, place()->directory->open_file(segment.name, io::OpenMode::read));

@@ -35,6 +35,9 @@ class StreamArchive {
 
   // The segments now. What has not changed since `before` (may be null) is taken from there.
   Result<StreamSegments> look(const StreamSegments& before) const;
+  // Whether look() would find the same files, as jss::Archive::has_same_members() determines it.
+  // Call directory_now() first.
+  bool has_same_members(const jss::Archive& listed) const;
   // The directory of the segments: another object or time whenever a segment was created, renamed
   // or removed, so that another look is worth it. Follows the store's path to a directory that was
   // put in the place of the one before; an error where the path leads nowhere.

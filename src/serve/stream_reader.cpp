@@ -25,6 +25,17 @@ std::uint64_t highest_misplaced_seq(const jss::Archive& archive) {
   return misplaced;
 }
 
+// The tail may have read past the listed ends.
+Result<void> observe_unsealed(jss::Archive& archive) {
+  const auto members = born_members(archive);
+  for (std::size_t at = 0; at < members.size(); ++at) {
+    if (members[at].head.state != jss::SegmentState::sealed) {
+      VARVE_TRY(archive.still_same(at));
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 void StreamReader::begin(const StreamTail::View& view, jss::RowQuery query) {
@@ -42,6 +53,7 @@ void StreamReader::end() {
 
 Result<void> StreamReader::check_continues() {
   auto archive = std::move(archive_);  // an error leaves the reader ended
+  VARVE_TRY(observe_unsealed(*archive));
   VARVE_ASSIGN(model::LogExtent now, stream_extent(*archive));
   auto [answer, last] =
       model::next_stretch(model::cursor_before(query_.seq_first.value_or(0), extent_), now);
@@ -65,6 +77,7 @@ void StreamReader::note_passed(std::uint64_t seq) {
 }
 
 Result<void> StreamReader::start_scan() {
+  VARVE_TRY(observe_unsealed(*archive_));
   query_.seq_last = through_seq_ - 1;
   jss::ArchiveSegments::Options options;
   options.plan = {.walk = {.policy = jss::WalkPolicy::strict, .live = true}, .strict = true};
@@ -75,7 +88,6 @@ Result<void> StreamReader::start_scan() {
     if (member.head.state == jss::SegmentState::sealed) {
       continue;
     }
-    VARVE_TRY(archive_->still_same(at));  // the tail may have read past the listed end
     if (mark_ && mark_->name == member.name && mark_->file.same_object(member.identity) &&
         mark_->offset <= member.identity.size_bytes && mark_->seq < query_.seq_first.value_or(0)) {
       options.start = {at, mark_->offset, mark_->blocks};

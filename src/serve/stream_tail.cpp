@@ -33,7 +33,7 @@ StreamTail::~StreamTail() {
 Result<void> StreamTail::start() {
   {
     const std::lock_guard lock(look_mutex_);
-    VARVE_TRY(look());
+    VARVE_TRY(look(Listing::always));
   }
   auto started = base::start_thread([this](const std::stop_token& stop) {
     std::mutex idle;
@@ -47,7 +47,7 @@ Result<void> StreamTail::start() {
         return;
       }
       const std::lock_guard lock(look_mutex_);
-      note(look());
+      note(look(Listing::unless_only_appended));
     }
   });
   VARVE_ASSIGN(thread_, std::move(started));
@@ -63,7 +63,7 @@ Result<StreamTail::View> StreamTail::look_now() {
       if (looks_asked_for_ == before) {
         ++looks_asked_for_;
         looks_due_ = std::max(looks_due_, 1);
-        note(look());
+        note(look(Listing::always));
       }
       if (!failing_since_) {
         return view();
@@ -143,7 +143,17 @@ Result<bool> StreamTail::changed() {
   return looks_due_ >= 0;
 }
 
-Result<void> StreamTail::look() {
+// Whether the listing still holds, except for the end of the active segment that is being read.
+Result<bool> StreamTail::is_only_appended(const jss::Archive& listed) const {
+  if (failing_since_ || !current_ || current_->head.state != jss::SegmentState::active ||
+      !archive_.has_same_members(listed) || listed.members().back().name != last_->name) {
+    return false;
+  }
+  VARVE_ASSIGN(const auto named, archive_.identity_of(last_->name));
+  return named && named->same_object(current_->file->identity()) && named->size_bytes >= offset_;
+}
+
+Result<void> StreamTail::look(Listing listing) {
   VARVE_ASSIGN(const bool worth_it, changed());
   if (!worth_it) {
     return {};
@@ -152,6 +162,12 @@ Result<void> StreamTail::look() {
   {
     const std::lock_guard lock(mutex_);
     before = segments_;
+  }
+  if (before && listing == Listing::unless_only_appended) {
+    VARVE_ASSIGN(const bool is_appended, is_only_appended(*before));
+    if (is_appended) {
+      return read_on(born_members(*before));
+    }
   }
   // The listing comes first: what it shows behind a segment was made after that one was sealed.
   VARVE_ASSIGN(const StreamSegments segments, archive_.look(before));

@@ -69,9 +69,12 @@ class StreamTail {
   News next(std::uint64_t lineage, std::uint64_t seq, std::chrono::milliseconds wait);
 
  private:
+  enum class Listing : std::uint8_t { always, unless_only_appended };
+
   // All with look_mutex_ held.
-  Result<void> look();
+  Result<void> look(Listing listing);
   Result<bool> changed();
+  Result<bool> is_only_appended(const jss::Archive& listed) const;
   Result<bool> goes_on(std::span<const jss::Member> segments);
   Result<bool> find_again(std::span<const jss::Member> segments);
   Result<bool> has_last_block(const jss::OpenSegment& segment);

@@ -230,6 +230,11 @@ std::uint64_t RecordedArchive::remove_expired(const Retention& keep, Urgency urg
         local_us > now_us ? "ahead of" : "behind"));
   }
   const auto removed = [&]() -> Result<std::uint64_t> {
+    // Most passes find nothing to do. A removal rests on a new listing.
+    if (snapshot_ && snapshot_->grow() != model::Growth::outdated &&
+        !has_retention_work(*place_->directory, *snapshot_, keep, now_us)) {
+      return 0;
+    }
     VARVE_ASSIGN(snapshot_, jss::Archive::list(world_.files, place_, snapshot_.get()));
     return apply_retention(*place_->directory, *snapshot_, keep, now_us,
                            [&](std::uint64_t last_seq) { return may_remove(last_seq, urgency); });

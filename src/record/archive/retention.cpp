@@ -54,6 +54,8 @@ class RetentionPass {
 
   std::vector<model::Removal> preview() { return choose().value_or(std::vector<model::Removal>()); }
 
+  bool has_work() { return !preview().empty() || fault_.has_value(); }
+
  private:
   static bool is_sealed(const jss::SegmentHead& head) {
     return !head.fault && head.state == jss::SegmentState::sealed;
@@ -223,6 +225,11 @@ Result<std::uint64_t> apply_retention(io::Directory& directory, jss::Archive& ar
                                       const Retention& keep, std::int64_t now_us,
                                       const RemovalGuard& guard) {
   return RetentionPass(directory, archive, keep, now_us).run(guard);
+}
+
+bool has_retention_work(io::Directory& directory, jss::Archive& archive, const Retention& keep,
+                        std::int64_t now_us) {
+  return RetentionPass(directory, archive, keep, now_us).has_work();
 }
 
 std::string describe_retention(io::Directory& directory, jss::Archive& archive,

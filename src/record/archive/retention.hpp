@@ -50,6 +50,10 @@ Result<std::uint64_t> apply_retention(io::Directory& directory, jss::Archive& ar
                                       const Retention& keep, std::int64_t now_us,
                                       const RemovalGuard& guard = {});
 
+// False if apply_retention() would neither remove a segment nor fail. Changes nothing.
+bool has_retention_work(io::Directory& directory, jss::Archive& archive, const Retention& keep,
+                        std::int64_t now_us);
+
 // How `keep` is understood, and what apply_retention() would remove now.
 std::string describe_retention(io::Directory& directory, jss::Archive& archive,
                                const Retention& keep, std::int64_t now_us);

@@ -9,7 +9,7 @@ with the same settings, and then builds the same indexes.
 
 `--only "own records"` selects the measurements of feed_lag.py, which take about three minutes.
 `--only "page indexes"` selects those of page_indexes.py, and `--only changes` those of
-feed_changes.py, which need Node.js and npm.
+feed_changes.py, which need Node.js and npm. `--only "aged store"` selects those of feed_age.py.
 """
 
 import argparse
@@ -28,6 +28,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from feed_age import measure_aged_store
 from feed_changes import Place, measure_cost, measure_lag
 from feed_lag import measure_own_records
 from measure import VARVE, Report, options, scratch_directory
@@ -249,13 +250,15 @@ def main() -> None:
     parser.add_argument("--millions", type=float, nargs="+", default=[2, 20])
     parser.add_argument("--short", action="store_true", help="measure only the lag")
     parser.add_argument("--earlier", metavar="PROGRAM", help="of a release, to compare with")
-    parser.add_argument("--seconds", type=float, default=25, help="of each rate of own records")
+    parser.add_argument("--seconds", type=float, default=25, help="of each rate, and of idling")
     parser.add_argument("--records", type=int, default=500_000, help="for the page indexes")
     parser.add_argument("--events", type=int, default=100_000, help="per round of the changes")
     arguments = parser.parse_args()
     report = Report("database")
     if arguments.only in "own records" and not arguments.short:
         measure_own_records(report, arguments.earlier, arguments.seconds)
+    if arguments.only in "aged store" and not arguments.short:
+        measure_aged_store(report, arguments.seconds)
     if arguments.only in "page indexes" and not arguments.short:
         with contextlib.closing(DATABASES["Server"]("")) as server:
             for name, one in ("SQLite", None), ("PostgreSQL", server):

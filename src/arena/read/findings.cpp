@@ -95,8 +95,8 @@ std::optional<Finding> committed_end_finding(const SegmentContext& segment, std:
     return std::nullopt;
   }
   Finding finding;
-  // The engine opens such a store. A standalone log never gives the lost numbers to new records.
-  finding.verdict = segment.map.standalone ? Verdict::damaged : Verdict::torn;
+  // The engine opens such a store. A bare log never gives the lost numbers to new records.
+  finding.verdict = segment.map.store_is_arena ? Verdict::damaged : Verdict::torn;
   finding.file = segment.path();
   finding.offset = end;
   finding.unit = "tail";

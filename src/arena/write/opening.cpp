@@ -47,13 +47,9 @@ Result<void> may_begin(const StoreMap& map) {
 
 void warn_of_durable_loss(const StoreMap& map, LogPlace end, WriteReport& report) {
   if (map.lost_durable_end(end)) {
-    report.detail.set(
-        "warning", map.arena->path() +
-                       ": the log ended too early, so durable records were lost and "
-                       "their numbers will be used again; a backup may have them" +
-                       (map.start.place > end
-                            ? "; the records that remain were already dropped, and are read again"
-                            : ""));
+    report.detail.set("warning", map.arena->path() +
+                                     ": the log ended too early, so durable records were lost and "
+                                     "their numbers will be used again; a backup may have them");
   }
 }
 
@@ -253,8 +249,10 @@ Result<void> Journal::Impl::open() {
       opening.written.actions.push_back(*update);
     }
   }
-  if (options.keep_valid_prefix && !map.committed_end && !recover_only &&
-      !opening.frames_behind_end) {
+  // A recovery adds the note only to a log that it has changed anyway.
+  const bool needs_note =
+      recover_only ? map.standalone && !plan.empty() : options.keep_valid_prefix;
+  if (needs_note && !map.committed_end && !opening.frames_behind_end) {
     VARVE_TRY(writer->create_committed_end());
     // On a full disk it has given up, and the log would lack the note for as long as it is open.
     if (!map.live->identity_of(k_committed_end_name) &&

@@ -90,25 +90,31 @@ Result<bool> has_unwritten_sector(const SegmentImage& image, const TailState& ta
   return false;
 }
 
+// New records must not take the numbers of durable ones that are lost. Only Warm opens its stores
+// in spite of committed_end, so a writer does the same there unless it would cut.
+Result<void> refuse_durable_loss(const StoreMap& map, const SegmentImage& image, std::uint64_t end,
+                                 BrokenTail broken) {
+  const TailLoss loss = loss_at_tail(map, end);
+  const bool follows_warm =
+      !map.store_is_arena && broken == BrokenTail::refuse && map.start.ordinal == 0;
+  if (loss == TailLoss::none || follows_warm) {
+    return {};
+  }
+  auto error = fail(ErrorCode::damaged, "corrupt-committed",
+                    base::format("the record here is damaged or missing, although {} shows that it "
+                                 "was durable; run `{}`",
+                                 loss == TailLoss::before_committed_end ? k_committed_end_name
+                                                                        : k_first_record_name,
+                                 model::repair_command(map.path)),
+                    image.file().path());
+  error.error().offset = end;
+  return error;
+}
+
 // Lets the plan cut valid frames off, unless there is evidence that they were acknowledged.
 Result<void> allow_cut(const StoreMap& map, const SegmentImage& image, WriteBackPlan& plan) {
   const TailState& tail = plan.tail;
-  const bool would_cut = tail.waived || plan.needs_consent;
-  // If only `first_record` lies further on and no frame follows, opening warns and loses no more.
-  if (const TailLoss loss = loss_at_tail(map, tail.end);
-      loss == TailLoss::before_committed_end || (loss != TailLoss::none && would_cut)) {
-    auto error =
-        fail(ErrorCode::damaged, "corrupt-committed",
-             base::format("the record here is damaged or missing, although {} shows that it "
-                          "was durable; run `{}`",
-                          loss == TailLoss::before_committed_end ? k_committed_end_name
-                                                                 : k_first_record_name,
-                          model::repair_command(map.path)),
-             image.file().path());
-    error.error().offset = tail.end;
-    return error;
-  }
-  if (!would_cut) {
+  if (!tail.waived && !plan.needs_consent) {
     return {};
   }
   // An interrupted cut leaves its marker, or the start or the end of it.
@@ -239,6 +245,7 @@ Result<WriteBackPlan> plan_write_back(const StoreMap& map, const WalkOptions& op
       plan.frame_behind = behind->frame;
     }
   }
+  VARVE_TRY(refuse_durable_loss(map, *image, plan.tail.end, broken));
   if (broken == BrokenTail::cut) {
     VARVE_TRY(allow_cut(map, *image, plan));
   }

@@ -113,8 +113,12 @@ struct Truncations {
     std::uint64_t from = 0;     // the first number that it removed
   };
   std::vector<One> latest = {};  // ascending in both members
+  // Those up to this ordinal may be forgotten, and may have cut lower than any in `latest`.
+  std::uint64_t known_after = 0;
 
   std::uint64_t count() const { return latest.empty() ? 0 : latest.back().ordinal; }
+  // Whether lowest_since() is exact, and not merely an upper bound.
+  bool knows_all_since(std::uint64_t seen) const { return seen >= known_after; }
   // The lowest number that is known to have been removed since count() was `seen`.
   std::uint64_t lowest_since(std::uint64_t seen) const {
     for (const One& one : latest) {

@@ -45,6 +45,7 @@ inline constexpr model::EntryRule k_entries[] = {
     model::k_events_entry,
     model::k_history_entry,
     model::side_file(".varve-counts", model::SideRole::disposable),
+    model::side_file(".varve-truncations", model::SideRole::disposable),
     model::side_file("consumers/*.place", model::SideRole::progress,
                      model::SideLifetime::removable),
     model::side_file("consumers/*.registered", model::SideRole::intent,

@@ -48,6 +48,10 @@ inline bool keeps_record_numbers(std::string_view generation) {
   return generation.starts_with(k_numbered_prefix);
 }
 
+// Other files' names include a generation's, so it lists no more. log/truncation_history.hpp has
+// the earlier ones.
+inline constexpr std::size_t k_max_named_truncations = 4;
+
 inline model::Truncations truncations_of(std::string_view generation) {
   model::Truncations out;
   for (std::size_t at = 0; keeps_record_numbers(generation) &&
@@ -61,6 +65,11 @@ inline model::Truncations truncations_of(std::string_view generation) {
       out.latest.push_back({*ordinal, *from});
     }
   }
+  // One that was left out precedes all that are listed, and enough others have followed it.
+  if (out.count() > k_max_named_truncations && out.latest.front().ordinal != 0) {
+    out.known_after =
+        std::min(out.count() - k_max_named_truncations, out.latest.front().ordinal - 1);
+  }
   return out;
 }
 
@@ -69,7 +78,6 @@ inline std::string numbered_generation_name(std::string_view old_generation,
                                             std::uint64_t first_number,
                                             std::optional<std::uint64_t> truncated_from,
                                             std::uint64_t process_id, std::uint64_t now_ns) {
-  constexpr std::size_t k_max_truncations = 4;  // other files' names include this one
   model::Truncations truncations = truncations_of(old_generation);
   auto& latest = truncations.latest;
   if (truncated_from) {
@@ -78,7 +86,7 @@ inline std::string numbered_generation_name(std::string_view old_generation,
     latest.push_back({ordinal, *truncated_from});
   }
   std::string name = std::string(k_numbered_prefix) + std::to_string(first_number);
-  for (const auto& one : std::span(latest).last(std::min(latest.size(), k_max_truncations))) {
+  for (const auto& one : std::span(latest).last(std::min(latest.size(), k_max_named_truncations))) {
     name += "-t" + std::to_string(one.ordinal) + 'x' + std::to_string(one.from);
   }
   return name + '-' + std::to_string(process_id) + '-' + std::to_string(now_ns);

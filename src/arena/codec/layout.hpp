@@ -102,9 +102,11 @@ inline constexpr std::string_view k_sidecar_suffix = ".crc32";
 inline constexpr std::string_view k_generation_prefix = "gen-";
 inline constexpr std::string_view k_compaction_prefix = ".compact-";
 inline constexpr std::string_view k_manifest_magic = "HMS_ARENA";
-// Varve's own files in a bare arena: log/first_record.hpp and log/record_index.hpp.
+// Varve's own files in a bare arena: log/first_record.hpp, log/record_index.hpp and
+// log/truncation_history.hpp.
 inline constexpr std::string_view k_first_record_name = "first_record";
 inline constexpr std::string_view k_counts_name = ".varve-counts";
+inline constexpr std::string_view k_truncations_name = ".varve-truncations";
 // An empty file, which no damage to its content can change: JournalOptions::standalone.
 inline constexpr std::string_view k_standalone_name = "varve-standalone";
 

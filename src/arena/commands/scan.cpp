@@ -10,6 +10,7 @@
 #include "arena/commands/scan_walk.hpp"
 #include "arena/commands/view.hpp"
 #include "arena/log/scan_start.hpp"
+#include "arena/log/truncation_history.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/state/state_rows.hpp"
 #include "base/reasons.hpp"
@@ -25,14 +26,16 @@ namespace varve::arena {
 
 namespace {
 
-// The extent of the log, from the name of its generation.
+// The extent of the log, mostly from the name of its generation.
 // Record numbers repeat only after a truncation, so the log has one epoch.
-model::LogExtent log_extent(std::string_view generation, std::uint64_t dropped_lazily) {
+model::LogExtent log_extent(const StoreMap& map) {
+  const std::string_view generation = map.live_name;
+  const std::uint64_t dropped_lazily = map.start.ordinal;
   // A compaction's generation states the number after the last record that it replaced.
   constexpr std::string_view k_compacted = "gen-c";
   model::LogExtent extent;
   extent.first = first_record_number(generation);
-  extent.truncations = truncations_of(generation);
+  extent.truncations = truncation_history(map);
   extent.restarted = extent.first != 0 && !keeps_record_numbers(generation);
   if (generation.starts_with(k_compacted)) {
     const std::string_view rest = generation.substr(k_compacted.size());
@@ -180,7 +183,7 @@ Result<ScanSummary> ArenaView::scan(const ScanRequest& request, BatchSink& sink,
                 "the filter 'number' applies only to the log");
   }
   if (auto* const follower = sink.resumable_sink()) {
-    follower->set_extent(log_extent(map_.live_name, map_.start.ordinal));
+    follower->set_extent(log_extent(map_));
   }
   const Verdict structure = report_structure(findings);
   const bool unreadable =

@@ -12,6 +12,7 @@
 #include "arena/log/consumer_place.hpp"
 #include "arena/log/disk_space.hpp"
 #include "arena/log/position.hpp"
+#include "arena/log/truncation_history.hpp"
 #include "arena/log/writer_hints.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/read/lease.hpp"
@@ -275,6 +276,9 @@ Result<Position> trim_log(Journal::Impl& journal, Choose choose,
                                 std::min(trim->first_number, log.end_number()),
                                 trim->to.has_value()));
   }
+  if (trim && trim->to && journal.map.store_is_arena) {
+    record_truncations(*journal.map.arena, log.generation());
+  }
   if (trim) {
     const auto durability = cause == TrimCause::caller ? Durability::synced : Durability::written;
     VARVE_TRY(trim->to ? replace_generation(journal, log, *trim)
@@ -370,8 +374,8 @@ Result<void> Journal::Impl::resume_numbers(LogPlace end, std::uint64_t last_segm
   if (options.lazy_drop) {
     writer->assume_unsynced();
   }
-  // If the dropped records are lost too, the start says nothing about those that take their place.
-  if (map.start.place > end || (map.start_lost && end == LogPlace())) {
+  // In an empty log, a lost start has brought no record back.
+  if (map.start_lost && end == LogPlace()) {
     put_hint(*map.arena, Hint::lazy_start);  // names no generation
     if (const auto hints = map.arena->open_file(k_counts_name, io::OpenMode::read)) {
       std::ignore = (*hints)->data_sync();  // else a power failure brings a false warning
@@ -380,12 +384,7 @@ Result<void> Journal::Impl::resume_numbers(LogPlace end, std::uint64_t last_segm
   if (map.start.ordinal == 0) {
     return {};
   }
-  if (map.start.place > end) {
-    VARVE_TRY(map.arena->remove_file(k_first_record_name));
-    opening.written.actions.push_back(
-        {map.arena_prefix + std::string(k_first_record_name), "remove", 0, 0});
-    return map.arena->sync();
-  }
+  VARVE_ENSURE(map.start.place <= end);  // plan_write_back() has refused the log otherwise
   // A killed writer may have left this slot unsynced, and the other one is overwritten next.
   start = map.start;
   VARVE_ASSIGN(const auto note, map.arena->open_file(k_first_record_name, io::OpenMode::read));

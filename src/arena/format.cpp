@@ -5,6 +5,7 @@
 #include <span>
 #include <string>
 
+#include "arena/admin/durable_note.hpp"
 #include "arena/admin/restored_consumers.hpp"
 #include "arena/admin/tenants.hpp"
 #include "arena/codec/entries.hpp"
@@ -196,12 +197,14 @@ class ArenaFormat final
         .outside_key = {k_master_key_name, "key-file"},
         .compare_copies = compare_copies,
         .fill = &fill_rules(),
+        .note_durable_end = note_durable_end,
         .make_reserve = make_reserve,
         .intent = &intent_rules()};
     return described;
   }
   std::string_view key_help() const override {
-    return "an ID in the state, a FRAME index, @number:NUMBER, or @OFFSET (global)";
+    return "an ID in the state, a FRAME index (in a standalone log: a NUMBER), @number:NUMBER, or "
+           "@OFFSET (global)";
   }
   std::string_view advice(Verdict verdict) const override;
 

@@ -109,6 +109,9 @@ struct FormatDescriptor {
   Result<Succession> (*compare_copies)(const CopyPair& pair) = nullptr;
   // Null if a salvage cannot take bytes from a copy.
   const FillRules* fill = nullptr;
+  // Durably notes in a store that a restore or a fill has just copied that all its records are
+  // durable. Null if the format has no such note, or copies always have it.
+  Result<void> (*note_durable_end)(io::FileSystem& files, const std::string& path) = nullptr;
   // Sets aside, if it can, the space that a restored or salvaged store needs on a full disk.
   void (*make_reserve)(io::FileSystem& files, const std::string& path) = nullptr;
   // The folder that `varve index` builds beside a log, and that no backup has. Empty if there is

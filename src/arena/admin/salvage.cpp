@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "arena/admin/bookmark_watch.hpp"
+#include "arena/admin/durable_note.hpp"
 #include "arena/admin/salvage_files.hpp"
 #include "arena/admin/salvaged_log.hpp"
 #include "arena/admin/salvaged_places.hpp"
@@ -521,6 +522,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
           VARVE_TRY(name_salvaged_log(files, map, renumbers, report, std::move(checkpoint),
                                       output->store_path()));
           VARVE_TRY(renew_key_check(files, map, output->store_path()));
+          VARVE_TRY(note_durable_end(files, output->store_path()));
         }
         if (store && moves_places) {
           VARVE_TRY(move_places(files, places, first_new_number(map, report), output->store_path(),

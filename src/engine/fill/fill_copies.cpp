@@ -297,7 +297,13 @@ Result<SalvageReport> salvage_by_copying(const Format& format, io::FileSystem& f
   const bool inside = root && !format.descriptor().owns_directory;
   auto copied = salvage_with(files, request, inside ? LostAndFound::inside : LostAndFound::beside,
                              others, none, pass);
-  if (copied && !request.target.empty() && format.descriptor().make_reserve != nullptr) {
+  if (!copied || request.target.empty()) {
+    return copied;
+  }
+  if (const auto note = format.descriptor().note_durable_end) {
+    VARVE_TRY(note(disk, request.target));
+  }
+  if (format.descriptor().make_reserve != nullptr) {
     format.descriptor().make_reserve(files, request.target);
   }
   return copied;

@@ -136,11 +136,11 @@ class Restorer {
       warning_ = "the store's owner was user " + std::to_string(*owner) +
                  ", but this copy is yours; restore as root to keep the owner";
     }
-    return keep_intent(staged);
+    return write_side_files(staged);
   }
 
   Result<void> prepare_replacement(const std::string& staged) const {
-    VARVE_TRY(keep_intent(staged));
+    VARVE_TRY(write_side_files(staged));
     renew_reserve(staged);
     VARVE_TRY(guard_->share_access(staged, {}));
     return model::limit_to_saved_access(*source_.format, files_, source_.store, request_.target,
@@ -157,10 +157,14 @@ class Restorer {
     }
   }
 
-  Result<void> keep_intent(const std::string& staged) const {
+  // What the restored store needs besides the backup's files.
+  Result<void> write_side_files(const std::string& staged) const {
     if (const auto* const queue = source_.format->descriptor().job_queue;
         queue != nullptr && !has_newer_jobs_) {
       VARVE_TRY(queue->carry_over(files_, staged, request_.target, request_.write));
+    }
+    if (const auto note = source_.format->descriptor().note_durable_end) {
+      VARVE_TRY(note(files_, staged));
     }
     const model::IntentRules* const rules = source_.format->descriptor().intent;
     if (intent_.empty() || rules->keep == nullptr) {

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A drop or a truncation renames the segments, and copies only the one in which it cuts. So the
 // store's segment 0 is the rest of that segment of an earlier copy which has its first record, and
-// each later one is the copy's next. A generation's name records where truncations have cut.
+// each later one is the copy's next. The log's history records where truncations have cut.
 #include <algorithm>
 #include <array>
 #include <ranges>
 
+#include "arena/admin/doubted_places.hpp"
 #include "arena/admin/salvage_files.hpp"
 #include "arena/codec/codec.hpp"
 #include "arena/codec/generation_name.hpp"
 #include "arena/commands/append.hpp"
 #include "arena/log/consumer_place.hpp"
 #include "arena/log/record_index.hpp"
+#include "arena/log/truncation_history.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/read/store_map.hpp"
@@ -52,15 +54,16 @@ Result<std::optional<FillUnit>> frame_unit_at(model::FileWindow& file, std::uint
 }
 
 // The lowest number that may stand for different records in the two generations.
-std::uint64_t first_truncated(std::string_view one, std::string_view other) {
-  const auto ours = truncations_of(one);
-  const auto theirs = truncations_of(other);
+std::uint64_t first_truncated(const StoreMap& one, const StoreMap& other) {
+  const auto ours = truncation_history(one);
+  const auto theirs = truncation_history(other);
   std::uint64_t shared = 0;  // the ordinal of the last truncation that both know
   for (const auto& cut : ours.latest) {
-    const auto is_same = [&](const auto& their) {
-      return their.ordinal == cut.ordinal && their.from == cut.from;
-    };
-    shared = std::ranges::any_of(theirs.latest, is_same) ? cut.ordinal : shared;
+    const auto their =
+        std::ranges::lower_bound(theirs.latest, cut.ordinal, {}, &model::Truncations::One::ordinal);
+    if (their != theirs.latest.end() && their->ordinal == cut.ordinal && their->from == cut.from) {
+      shared = cut.ordinal;
+    }
   }
   return std::min(ours.lowest_since(shared), theirs.lowest_since(shared));
 }
@@ -188,7 +191,7 @@ Result<std::vector<model::LogFile>> paired_segments(const model::FillWork& work)
   }
   const std::uint64_t first = first_record_number(own.live_name);
   const std::uint64_t copy_first = first_record_number(copy.live_name);
-  const std::uint64_t cut = first_truncated(own.live_name, copy.live_name);
+  const std::uint64_t cut = first_truncated(own, copy);
   const bool overlaps =
       first < cut &&
       (first == copy_first || (first > copy_first && keeps_record_numbers(own.live_name)));
@@ -308,6 +311,14 @@ struct ArenaFillRules final : model::LogFillRules {
   Result<void> make_offers(model::FillWork& work) const override {
     VARVE_TRY(LogFillRules::make_offers(work));
     return discount_dropped_records(work);
+  }
+  Result<model::Amendments> amend(const model::FillWork& work,
+                                  std::span<const model::Offer> taken) const override {
+    if (std::ranges::all_of(taken, &model::Offer::is_proven)) {
+      return model::Amendments();
+    }
+    VARVE_ASSIGN(const StoreMap filled, map_to_fill(work));
+    return rewind_past_unproven(filled, taken);
   }
   std::string_view thorough_option() const override { return "keep-frames-behind-end"; }
   bool repeats_records() const override { return true; }

@@ -157,6 +157,12 @@ std::uint64_t PlaceFile::number_in(std::string_view generation) const {
   return std::min(saved->number, ceiling_in(generation));
 }
 
+std::string PlaceFile::bytes_with(const Fence& new_fence) const {
+  const base::Bytes slot = encode_place_slot(k_fence_slot, words_of(new_fence));
+  return std::string(bytes).replace(k_fence_slot * k_place_slot_bytes, slot.size(),
+                                    base::as_text(slot));
+}
+
 bool PlaceFile::has_all_untaken(std::string_view generation, std::uint64_t first_number) const {
   // The generation's name is only sure to have the last truncation.
   return is_valid() && truncations_of(generation).count() <= saved->truncations + 1 &&

@@ -55,6 +55,8 @@ struct PlaceFile {
   // Of a valid file: the lowest number that was used again since the save, or UINT64_MAX.
   std::uint64_t ceiling_in(std::string_view generation) const;
   std::uint64_t number_in(std::string_view generation) const;
+  // Of a valid file: its bytes, with another fence.
+  std::string bytes_with(const Fence& new_fence) const;
   // Of a backup's file: whether the log, which now starts at `first_number`, is known to have every
   // record that the consumer had yet to take.
   bool has_all_untaken(std::string_view generation, std::uint64_t first_number) const;

@@ -51,6 +51,7 @@ SalvageRequest survey_request(const Format& format, const SalvageRequest& reques
     out.options.emplace(thorough, "1");
   }
   remember_intact_files(out);
+  change_context(out).is_survey = true;
   return out;
 }
 
@@ -125,6 +126,7 @@ Result<void> FilledStore::prepare(const SalvageRequest& request) {
   VARVE_TRY(fill_from_all(request.options.contains(k_fill_unproven_option) ? Accept::unproven
                                                                            : Accept::proven));
   VARVE_ASSERT(store_.patch_count() == taken_.size());
+  VARVE_TRY(amend_side_files());
   // What is taken is read again when it is written, and must not change into filler meanwhile.
   copies_.admit_no_more_unreadable();
   is_exact_ = needs_no_rewrite(rules_, survey_) && !lost_end_bytes_ &&
@@ -360,6 +362,18 @@ void FilledStore::judge_end() {
   }
 }
 
+Result<void> FilledStore::amend_side_files() {
+  if (taken_.empty()) {
+    return {};
+  }
+  const FillWork work{store_, path_, copies_, taken_.back().copy, surveying_, survey_};
+  VARVE_ASSIGN(amendments_, rules_.amend(work, taken_));
+  for (const auto& [file, patch] : amendments_.patches) {
+    VARVE_TRY(store_.add(path_in(path_, file), patch));
+  }
+  return {};
+}
+
 // Only the newest backup that verified is worth a restore; the others would lose more.
 void FilledStore::consider_restore() {
   const auto best = std::ranges::min_element(outcome_.copies, {}, &FillCopy::is_unverified);
@@ -419,7 +433,7 @@ bool FilledStore::is_made_good(const UnreadableRange& range) const {
 }
 
 bool FilledStore::alters(const std::string& file) const {
-  return takes_from_copy(file) ||
+  return takes_from_copy(file) || amendments_.patches.contains(file) ||
          std::ranges::any_of(store_.unreadable(), [&](const UnreadableRange& range) {
            return relative_to_store(path_, range.path) == file;
          });

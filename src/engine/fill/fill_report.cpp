@@ -184,6 +184,9 @@ void FilledStore::describe_fill(SalvageReport& report) const {
       add_consequence(report, consequence_of("follow_up", Bound::exact, 1, offer.note));
     }
   }
+  if (amendments_.consequence) {
+    add_consequence(report, *amendments_.consequence);
+  }
   // A reason is given only for what is still lacking.
   const bool is_harmless = is_exact_ && !announces_harm(*survey_.report);
   Json::Array unfilled;

@@ -142,6 +142,12 @@ struct FillWork {
                                             bool (*is_segment)(std::string_view)) const;
 };
 
+// What must change in a store's side files because of what a fill has taken.
+struct Amendments {
+  std::map<std::string, Patch> patches;  // by the file's path in the store
+  std::optional<Consequence> consequence;
+};
+
 // An implementation has no state, and lives as long as the program. An error for which
 // stops_the_fill() is false rejects only the copy at hand; with ErrorCode::invalid_argument, a
 // restore of that copy is not offered either.
@@ -164,6 +170,11 @@ struct FillRules {
   // Changes the offer of one of those later files, where the store's damaged one may have more than
   // the copy's. An offer without `read` is dropped.
   virtual Result<void> fit_side_file(const FillWork&, Offer&) const { return {}; }
+  // Follows the last offer that is `taken`, and precedes the salvage. `work` is of that offer's
+  // copy.
+  virtual Result<Amendments> amend(const FillWork&, std::span<const Offer> /*taken*/) const {
+    return Amendments();
+  }
 
   // Brings the side files of the new store at `path` into line with what a fill has put there.
   virtual Result<void> finish_fill(io::FileSystem&, const std::string& /*path*/) const {

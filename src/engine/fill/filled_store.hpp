@@ -51,6 +51,7 @@ class FilledStore final : public SalvageSource {
   void take(Offer offer, const std::string& copy);
   void decline(Offer offer, const std::string& copy);
   void judge_end();
+  Result<void> amend_side_files();
   void consider_restore();
   Result<void> refuse_unreadable();
   Result<SalvageReport> copy_exactly(const SalvageRequest& request, FindingSink& findings);
@@ -86,6 +87,7 @@ class FilledStore final : public SalvageSource {
   FillSurvey survey_;  // of the store with the offers that were taken
   std::vector<Offer> taken_;
   std::vector<Offer> declined_;
+  Amendments amendments_;             // the overlay has their patches too
   std::set<std::uint64_t> refuted_;   // digests of the offers that failed since the last fill
   std::set<std::string> restorable_;  // the copies that may have what no fill can take
   std::optional<std::uint64_t> lost_end_bytes_;  // see SalvageContext

@@ -217,6 +217,9 @@ Result<GetResult> ArenaView::get(const std::string& key, const RenderOptions& op
   }
   if (!key.starts_with('@')) {
     const auto index = base::whole_number<std::uint64_t>(key);
+    if (index && map_.standalone) {
+      return get_by_number(key, options, findings);
+    }
     return index ? get_by_index(*index, options, findings) : get_by_id(key, findings);
   }
   VARVE_ASSIGN(const std::uint64_t global, model::offset_key(key));

@@ -102,21 +102,20 @@ const Registration k_get({
         "Looks up one item by its key and prints it as JSON. -o writes the item's raw "
         "bytes to a new file, or its JSON if it has no raw bytes. `-o -` prints them; "
         "at a terminal, it does so only for text without control characters.\n\n"
-        "In a log, --number takes the number that an append returned or a consumer "
-        "shows. A plain number as KEY counts frames from the first kept record, so it "
-        "names another record after a drop, and a warning says so.\n\n"
+        "In a standalone log, KEY is the number that an append returned or a consumer "
+        "shows. In any other arena, pass that number with --number, because a plain "
+        "number as KEY counts frames from the first kept record there.\n\n"
         "A key that is not found gives exit code 64. If the item could be in an "
         "unreadable part of the store, the exit code is that of the fault. The lookup of a URI "
         "fails at damage or an open gap, which may hide a later version or a deletion.",
     .operands = {{"STORE", "file or directory of any format"},
                  {"KEY",
-                  "a sequence number (arena: a frame index), an id, an at:// URI, or @OFFSET (tay: "
-                  "@SEGMENT:OFFSET) for "
+                  "a record's number, an id, an at:// URI, or @OFFSET (tay: @SEGMENT:OFFSET) for "
                   "the item at that byte; "
                   "optional when a format option such as --number or --root selects the item",
                   true}},
     .examples = {{"get events.jss 4711", "the record with that sequence number"},
-                 {"get outbox --number 120 -o -", "record 120 of a log, as it is stored"},
+                 {"get outbox 120 -o -", "record 120 of a log, as it is stored"},
                  {"get events.jss @8192", "the record that contains this byte"},
                  {"get heap.kladde 12 -o thing.bin", "the bytes of an allocation"},
                  {"get --root heap.kladde", "the root value, decoded using its type descriptor"},

@@ -124,6 +124,8 @@ CEILINGS = [
       for how in ("singly", "batched")),
     ("tay_queue", "memory of a queue filled by insert_all, over the same queue reopened", 1.35,
      "times"),
+    ("tay_queue", "aged queue, search of errors, time over SQLite's", 2, "times"),
+    ("tay_queue", "aged queue, slowest enqueue during searches of errors", 20, "ms"),
     ("cluster", "peak memory of a worker", 512, "MiB"),
     ("job_server", "time per job, of huey's", 0.5, "times"),
     ("job_tasks", "time per job in threads, of huey's", 0.5, "times"),

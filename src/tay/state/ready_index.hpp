@@ -43,6 +43,16 @@ class ReadyIndex {
       take(at->second.front());
     }
   }
+  // The same until `take` returns true. Returns whether it has.
+  template <class Take>
+  bool any_first(std::uint64_t low, std::uint64_t high, Take take) const {
+    for (auto at = heaps_.lower_bound(low); at != heaps_.end() && at->first <= high; ++at) {
+      if (take(at->second.front())) {
+        return true;
+      }
+    }
+    return false;
+  }
 
  private:
   using Heap = std::vector<std::uint32_t>;

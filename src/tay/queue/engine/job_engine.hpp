@@ -457,6 +457,7 @@ class JobEngine {
   std::set<std::pair<std::uint64_t, Index>> deferred_;
   std::map<Index, std::uint64_t> deferred_until_;
   std::map<std::string, QueueGate, std::less<>> gates_;
+  std::int64_t top_priority_ = 0;  // no queue has a higher one
   std::uint64_t policy_changes_ = 0;
   Frozen* frozen_ = nullptr;  // during a compaction
   Bytes payload_;             // used again

@@ -189,7 +189,7 @@ bool JobEngine::may_run(const JobDemand& demand, const Job& one) {
 }
 
 std::optional<JobEngine::Index> JobEngine::first_ready_for(const JobDemand& demand) {
-  const bool queues_differ = !gates_.empty() || !demand.queues.empty();
+  constexpr std::uint32_t k_last_queue = std::numeric_limits<std::uint32_t>::max();
   const ReadyIndex& ready = by_worker();
   const std::uint32_t next_queue = demand.last_queue + 1;
   const auto rank = [&](const Job& one) {
@@ -198,33 +198,37 @@ std::optional<JobEngine::Index> JobEngine::first_ready_for(const JobDemand& dema
     return std::pair(-std::int64_t{gate != nullptr ? gate->policy().priority : 0},
                      one.queue - next_queue);
   };
-  const auto precedes = [&](const Job& a, const Job& b) {
-    return rank(a) != rank(b) ? rank(a) < rank(b) : runs_before(a, b);
-  };
   std::optional<Index> best;
-  const auto consider = [&](std::optional<Index> index) {
-    if (index && (!best || precedes(job(*index), job(*best))) && may_run(demand, job(*index))) {
+  decltype(rank(Job())) best_rank;
+  // Returns whether no job of the same task in a later turn can precede the best one.
+  const auto consider = [&](Index index) {
+    const Job& one = job(index);
+    const auto own = rank(one);
+    if ((!best || own < best_rank || (own == best_rank && runs_before(one, job(*best)))) &&
+        may_run(demand, one)) {
       best = index;
+      best_rank = own;
+    }
+    return best && best_rank <= std::pair(-top_priority_, own.second);
+  };
+  const auto consider_task = [&](std::uint32_t worker) {
+    const std::uint64_t turn = ReadyIndex::group(worker, next_queue);
+    if (!ready.any_first(turn, ReadyIndex::group(worker, k_last_queue), consider) &&
+        next_queue != 0) {
+      ready.any_first(ReadyIndex::group(worker, 0), turn - 1, consider);
     }
   };
   long_by_worker_->for_each_first(0, k_u64_max, consider);
   if (demand.all_tasks) {
-    ready.for_each_first(0, k_u64_max, consider);
+    for (auto next = ready.first(0, k_u64_max); next;
+         next = ready.first(ReadyIndex::group(job(*next).worker + 1, 0), k_u64_max)) {
+      consider_task(job(*next).worker);
+    }
     return best;
   }
   for (const std::string& key : demand.tasks) {
-    const auto worker = jobs_.text_index(key);
-    if (!worker) {
-      continue;
-    }
-    const std::uint64_t low = ReadyIndex::group(*worker, 0);
-    const std::uint64_t high =
-        ReadyIndex::group(*worker, std::numeric_limits<std::uint32_t>::max());
-    if (!queues_differ) {  // then only these two can be next
-      consider(ready.first(ReadyIndex::group(*worker, next_queue), high));
-      consider(ready.first(low, high));
-    } else {
-      ready.for_each_first(low, high, consider);
+    if (const auto worker = jobs_.text_index(key)) {
+      consider_task(*worker);
     }
   }
   return best;

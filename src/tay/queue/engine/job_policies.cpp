@@ -82,6 +82,10 @@ void JobEngine::apply_policies(const QueuePolicies& policies) {
       gates_.emplace(queue, policy);
     }
   }
+  top_priority_ = 0;
+  for (const auto& [queue, gate] : gates_) {
+    top_priority_ = std::max<std::int64_t>(top_priority_, gate.policy().priority);
+  }
   const std::uint64_t now = now_ms();
   const std::uint64_t elapsed = elapsed_ms();
   for (Index i = 0; i < jobs_.size(); ++i) {

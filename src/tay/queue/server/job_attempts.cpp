@@ -52,6 +52,10 @@ void add_job_notes(Json& out, const Job& job, const ErrorLog& errors, const Term
   if (count.forfeited_attempts != 0) {
     out.set("forfeited_attempts", count.forfeited_attempts);
   }
+  if (const auto postponed = errors.find_note<PostponedNote>(job.id);
+      postponed && postponed->attempted_at == job.attempted_at && !is_terminal(job.state)) {
+    out.set("postponed_at", postponed->attempted_at);
+  }
   Json::Array attempts;
   for (const JobAttempt& one : errors.attempts(job.id, job.inserted_at)) {
     attempts.push_back(attempt_json(one));
@@ -114,6 +118,21 @@ std::optional<JobAttempt> JobProtocol::current_attempt(const Job& job) const {
   // The host is not stored.
   return JobAttempt{job.attempt, job.attempted_at, k_nil,
                     "?:" + std::to_string(inherited->process_id)};
+}
+
+void JobProtocol::add_continuing_function(Json& out, const Job& job) const {
+  if (job.state == JobState::executing) {
+    return;
+  }
+  const RunTable& table = engine_.runs();
+  JobAttempt run{job.attempt, job.attempted_at};  // all that is known of an inherited function
+  if (const auto own = runs_.find(job.id); own != runs_.end()) {
+    run = own->second.attempt;
+  } else if (table.is_free(job.id) || table.is_in_use(job.id) || job.attempted_at == k_nil) {
+    return;
+  }
+  out.set(k_still_running,
+          Json::object().set("worker", run.worker).set("started_at", run.started_at_ms));
 }
 
 void JobProtocol::note_run(const JobPeer& peer, const Job& job) {

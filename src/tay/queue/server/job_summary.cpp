@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
+#include "model/job_diagnostic.hpp"
 #include "model/timeline.hpp"
 #include "tay/queue/server/job_protocol.hpp"
 #include "tay/queue/server/job_reports.hpp"
@@ -84,15 +85,17 @@ Json summarize_jobs(const JobTable& table, const ErrorLog& errors, const QueuePo
     const JobState shown = table.shown_state(job);
     JobGroup& queue = count_job(queues[job.queue], shown);
     count_job(all, shown);
+    const bool has_failed = !model::diagnostic_text(job.diagnostic).empty();
     // A task that gives up with very many attempts left fails, and is then cancelled.
-    const bool gave_up = job.state == JobState::cancelled && job.diagnostic != 0;
+    const bool gave_up = job.state == JobState::cancelled && has_failed;
     // Without an owner, a scheduled job stays so after it has become due.
     if (job.state == JobState::available || job.state == JobState::scheduled) {
       queue.waiting_since = std::min(queue.waiting_since, table.ready_at(job));
       all.waiting_since = std::min(all.waiting_since, queue.waiting_since);
     } else if (job.state == JobState::completed) {
       timeline.add(last_run_ms(job) / 1000, 0, 1);
-    } else if (job.state == JobState::retryable || job.state == JobState::discarded || gave_up) {
+    } else if ((job.state == JobState::retryable && has_failed) ||
+               job.state == JobState::discarded || gave_up) {
       timeline.add(last_run_ms(job) / 1000,
                    job.state == JobState::retryable ? 1
                    : gave_up                        ? 3
@@ -110,10 +113,11 @@ Json summarize_jobs(const JobTable& table, const ErrorLog& errors, const QueuePo
   };
   const auto describe_task = [&](Json& out, const std::string&, const JobGroup& task) {
     const Job* const last = task.last_failure;
+    const std::optional<JobError> error = errors.find(last->id, last->inserted_at);
     out.set("id", base::to_hex(last->id))
         .set("at", last_run_ms(*last))
-        .set("diagnostic", std::uint32_t{last->diagnostic})
-        .set("message", errors.find(last->id, last->inserted_at).value_or(JobError()).message);
+        .set("message",
+             error ? error->message : std::string(model::diagnostic_text(last->diagnostic)));
   };
   return Json::object()
       .set("counts", state_counts_json(all.counts))

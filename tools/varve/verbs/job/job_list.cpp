@@ -2,6 +2,7 @@
 // `varve job list`, `show` and `schedules`.
 
 #include <algorithm>
+#include <array>
 #include <ranges>
 #include <utility>
 
@@ -9,6 +10,7 @@
 #include "base/reasons.hpp"
 #include "cli/exit_codes.hpp"
 #include "model/job_diagnostic.hpp"
+#include "model/job_story.hpp"
 #include "terminal/fitted_rows.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
@@ -178,101 +180,46 @@ std::string indented_lines(const std::string& text) {
   return out;
 }
 
-// The newest first. A traceback is printed only if it differs from the one before it.
-std::string attempt_lines(const model::JobFailure& failure) {
+// A traceback is printed only if it differs from the one before it.
+std::string run_lines(const model::JobStory& story, const std::string& last_traceback) {
   std::string out;
-  const std::string* shown = &failure.traceback;
-  const auto& attempts = failure.notes.attempts;
-  for (auto one = attempts.rbegin(); one != attempts.rend(); ++one) {
-    const std::string outcome = !one->has_ended      ? "running"
-                                : one->error.empty() ? "completed"
-                                                     : one->error.substr(0, one->error.find('\n'));
-    out += terminal::printable(base::format("  attempt {} at {} on {}: {}", one->attempt,
-                                            job_time(one->started_at), one->worker, outcome)) +
+  const std::string* shown = &last_traceback;
+  for (const model::JobStory::Run& run : story.runs) {
+    out += terminal::printable(base::format("  attempt {} at {} on {}: {}", run.attempt,
+                                            job_time(run.started_at), run.worker, run.outcome)) +
            '\n';
-    if (!one->traceback.empty() && one->traceback != *shown) {
-      shown = &one->traceback;
+    if (!run.traceback.empty() && run.traceback != *shown) {
+      shown = &run.traceback;
       out += indented_lines(*shown);
     }
   }
   return out;
 }
 
-std::string lock_text(const model::ListedJob& job) {
-  const model::JobNotes& notes = job.failure.notes;
-  if (notes.lock_holder.empty()) {
-    return notes.lock;
+std::string fact_text(const model::JobStory::Fact& fact) {
+  std::string out;
+  for (const model::JobStory::Part& part : fact.parts) {
+    if (const auto* time = std::get_if<model::JobStory::Time>(&part)) {
+      out += job_time(time->ms);
+    } else if (const auto* other = std::get_if<model::JobStory::OtherJob>(&part)) {
+      out += other->id;
+    } else {
+      out += std::get<std::string>(part);
+    }
   }
-  return notes.lock + ", held by " + (notes.lock_holder == job.id ? "this job" : notes.lock_holder);
+  return terminal::printable(out);
 }
 
-// For people: the format logs the attempts that a job has forfeited as if they had run.
-void omit_forfeited_attempts(model::ListedJob& job) {
-  const model::JobNotes& notes = job.failure.notes;
-  if (notes.forfeited_attempts == 0) {
-    return;
-  }
-  job.attempt -= std::min(job.attempt, notes.forfeited_attempts);
-  if (job.attempt == 0) {
-    job.attempted_at.reset();
-  } else if (!notes.attempts.empty()) {
-    job.attempted_at = notes.attempts.back().started_at;
-  }
-}
-
-std::string max_attempts_text(const model::ListedJob& job) {
-  return job.retries_forever ? "infinity" : std::to_string(job.max_attempts);
-}
-
-std::string dependency_text(const model::ListedJob& job) {
-  return job.unavailable_until ? job.availability_key + ", unavailable; tried again from " +
-                                     job_time(job.unavailable_until)
-                               : job.availability_key;
-}
-
-void add_awaited_rows(const model::JobNotes& notes, terminal::Table& table) {
-  constexpr std::size_t k_max_shown_jobs = 10;  // --json has all
-  const char* name = "after";
-  for (const auto& [id, state] : notes.after | std::views::take(k_max_shown_jobs)) {
-    table.add(
-        {std::exchange(name, ""),
-         id + ", " + (state == "still_running" ? "ended, but its function still runs" : state)});
-  }
-  if (notes.after.size() > k_max_shown_jobs) {
-    table.add({"", base::format("and {} more", notes.after.size() - k_max_shown_jobs)});
-  }
-  if (notes.always) {
-    table.add({"always", "starts even if a job that it waits for has failed"});
-  }
-}
-
-std::string job_block(const model::ListedJob& job, std::size_t width) {
+std::string job_block(const model::ListedJob& job, bool with_runs, std::size_t width) {
+  const model::JobStory story = model::story_of(job);
   terminal::Table table(2);
   table.add({"worker", terminal::printable(job.worker + " in the queue " + job.queue)});
   table.add({"args", terminal::printable(job.args_json)});
-  for (const auto& [name, time] :
-       {std::pair("added", std::optional(job.inserted_at)), std::pair("started", job.attempted_at),
-        std::pair("completed", job.completed_at), std::pair("due", job.eligible_at),
-        std::pair("expires", job.failure.notes.expires_at)}) {
-    if (time) {
-      table.add({name, job_time(time)});
-    }
-  }
-  if (const auto runs = job.failure.notes.runs; runs && *runs != job.attempt) {
-    table.add({"runs", std::to_string(*runs)});
-  }
-  if (!job.failure.notes.lock.empty()) {
-    table.add({"lock", terminal::printable(lock_text(job))});
-  }
-  add_awaited_rows(job.failure.notes, table);
-  if (!job.availability_key.empty()) {
-    table.add({"needs", terminal::printable(dependency_text(job))});
+  for (const model::JobStory::Fact& fact : story.facts) {
+    table.add({fact.name, fact_text(fact)});
   }
   if (job.progress) {
     table.add({"progress", terminal::printable(job.progress->text)});
-  }
-  if (job.failure.held) {
-    table.add({"held", "by a salvage, until `varve job release`"});
   }
   if (!job.result_json.empty()) {
     table.add({"result", terminal::printable(job.result_json)});
@@ -280,45 +227,49 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
   if (!job.failure.message.empty()) {
     table.add({"error", terminal::printable(job.failure.message)});
   }
-  return base::format("{}  {}, attempt {} of {}\n{}{}{}", job.id, job.state, job.attempt,
-                      max_attempts_text(job), table.text(width, 2),
-                      indented_lines(job.failure.traceback), attempt_lines(job.failure));
+  std::string out = base::format("{}  {}, attempt {} of {}\n{}", job.id, job.state, story.attempt,
+                                 story.max_attempts, table.text(width, 2));
+  if (with_runs) {
+    out += indented_lines(job.failure.traceback) + run_lines(story, job.failure.traceback);
+  }
+  return out;
 }
 
+// A job's cells in the table, which waits for many jobs before it is printed.
+struct JobRow {
+  terminal::Cells cells;  // those of k_job_columns
+  bool has_run = false;
+  bool has_progress = false;
+};
+
 // Scripts rely on the first six columns.
-std::string job_table(std::vector<model::ListedJob> jobs, bool always_long, bool with_head,
+constexpr std::array k_job_columns = {"id",      "state", "attempt",      "queue",
+                                      "worker",  "args",  "max_attempts", "added",
+                                      "started", "due",   "error",        "progress"};
+constexpr std::size_t k_short_job_columns = 6;
+
+JobRow job_row(const model::ListedJob& job) {
+  const model::JobStory story = model::story_of(job);
+  return {{job.id, job.state, std::to_string(story.attempt), terminal::printable(job.queue),
+           terminal::printable(job.worker), terminal::printable(job.args_json), story.max_attempts,
+           job_time(job.inserted_at), job_time(story.started_at), job_time(job.eligible_at),
+           job.failure.message.empty() ? "-" : terminal::printable(job.failure.message),
+           job.progress ? terminal::printable(job.progress->text) : "-"},
+          story.started_at || !job.failure.message.empty(),
+          job.progress.has_value()};
+}
+
+std::string job_table(std::vector<JobRow> jobs, bool always_long, bool with_head,
                       const Session& session) {
-  std::vector<std::string> head = {"id", "state", "attempt", "queue", "worker", "args"};
-  if (always_long || std::ranges::any_of(jobs, [](const model::ListedJob& job) {
-        return job.attempted_at || !job.failure.message.empty();
-      })) {
-    head.insert(head.end(), {"max_attempts", "added", "started", "due", "error"});
-  }
-  // Such a job has started, so the column always follows those above.
-  const bool with_progress = std::ranges::any_of(
-      jobs, [](const model::ListedJob& job) { return job.progress.has_value(); });
-  if (with_progress) {
-    head.emplace_back("progress");
+  std::vector<std::string> head(k_job_columns.begin(), k_job_columns.end());
+  if (!std::ranges::any_of(jobs, &JobRow::has_progress)) {
+    const bool is_long = always_long || std::ranges::any_of(jobs, &JobRow::has_run);
+    head.resize(is_long ? head.size() - 1 : k_short_job_columns);
   }
   std::vector<terminal::Cells> rows;
-  for (model::ListedJob& listed : jobs) {
-    const model::ListedJob job = std::move(listed);
-    std::vector<std::string> cells = {job.id,
-                                      job.state,
-                                      std::to_string(job.attempt),
-                                      terminal::printable(job.queue),
-                                      terminal::printable(job.worker),
-                                      terminal::printable(job.args_json)};
-    if (cells.size() < head.size()) {
-      cells.insert(cells.end(),
-                   {max_attempts_text(job), job_time(job.inserted_at), job_time(job.attempted_at),
-                    job_time(job.eligible_at),
-                    job.failure.message.empty() ? "-" : terminal::printable(job.failure.message)});
-    }
-    if (with_progress) {
-      cells.push_back(job.progress ? terminal::printable(job.progress->text) : "-");
-    }
-    rows.push_back(std::move(cells));
+  for (JobRow& job : jobs) {
+    job.cells.resize(head.size());
+    rows.push_back(std::move(job.cells));
   }
   if (session.width() != terminal::k_pipe_width) {
     return (with_head ? "" : "\n") +
@@ -361,6 +312,7 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
   }
   const bool shows = !id.empty();
   if (shows) {
+    VARVE_TRY(model::check_job_id(id));
     target.predicate.terms.push_back({"job", id});
   }
   VARVE_ASSIGN(ScanRequest request, scan_request(session, target, Face::state));
@@ -373,7 +325,7 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
   const bool is_long = session.has("long");
   const bool as_table =
       !shows && !session.json() && (is_long || session.width() == terminal::k_pipe_width);
-  std::vector<model::ListedJob> rows;
+  std::vector<JobRow> rows;
   std::size_t row_bytes = 0;
   bool is_first_part = true;
   model::JobListing listing{job_filter(session.arguments()),
@@ -384,29 +336,22 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
   listing.filter.id = id;
   listing.newest_first = session.has("newest");
   ListedSoFar listed(listing.newest_first);
-  listing.take = [&](model::ListedJob job) {
+  listing.take = [&](const model::ListedJob& job) {
     listed.add(job);
     if (session.json()) {
       session.out().print(shows || is_long ? long_line(job) : job.line);
       return;
     }
-    omit_forfeited_attempts(job);
-    if (!shows) {
-      std::string().swap(job.failure.traceback);
-      job.failure.notes.attempts = std::vector<model::JobAttempt>();
-      std::string().swap(job.failure.notes.json);
-    }
     if (as_table) {
-      decltype(job.failure.notes.after)().swap(job.failure.notes.after);
       row_bytes += sizeof job + job.args_json.size() + job.failure.message.size();
-      rows.push_back(std::move(job));
+      rows.push_back(job_row(job));
       if (row_bytes > k_table_part_bytes) {  // later jobs may need all columns
         row_bytes = 0;
         session.out().print(
             job_table(std::exchange(rows, {}), true, std::exchange(is_first_part, false), session));
       }
     } else {
-      session.print_report(job_block(job, session.width()));
+      session.print_report(job_block(job, shows, session.width()));
     }
   };
   int code = k_done;

@@ -141,6 +141,19 @@ Result<GetResult> View::get_root(const Snapshot& snapshot, const std::string& pa
   if (!known) {
     return out;  // a value is never interpreted by another type
   }
+  const auto source = [&](Id id) -> Result<std::optional<std::string>> {
+    if (!snapshot.state.exists(id)) {
+      return std::nullopt;
+    }
+    VARVE_ASSIGN(std::string bytes, bytes_of(snapshot, id));
+    return bytes;
+  };
+  if (const auto place = requested_outline(options_)) {
+    VARVE_ASSIGN(Json outline, outline_value(*table, header.root_allocation, source, path, *place,
+                                             options_.max_memory_bytes, findings));
+    out.document.set("outline", std::move(outline));
+    return out;
+  }
   auto value = ValueReader(*table).read_root(base::as_bytes(*out.raw), true);
   if (value) {
     out.document.set("value", std::move(value->json));
@@ -149,13 +162,6 @@ Result<GetResult> View::get_root(const Snapshot& snapshot, const std::string& pa
         .set("value_fault",
              std::string(value.error().what) + ", at byte " + std::to_string(value.error().offset));
   }
-  const auto source = [&](Id id) -> Result<std::optional<std::string>> {
-    if (!snapshot.state.exists(id)) {
-      return std::nullopt;
-    }
-    VARVE_ASSIGN(std::string bytes, bytes_of(snapshot, id));
-    return bytes;
-  };
   VARVE_ASSIGN(Json resolved, resolve_value(*table, header.root_allocation, source, path,
                                             options_.max_memory_bytes, findings));
   if (!path.empty()) {

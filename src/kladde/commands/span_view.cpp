@@ -7,6 +7,7 @@
 #include "engine/verdict_sink.hpp"
 #include "kladde/commands/rows.hpp"
 #include "kladde/commands/view.hpp"
+#include "kladde/payload/value_outline.hpp"
 #include "kladde/read/journal_repair.hpp"
 #include "kladde/state/span_world.hpp"
 
@@ -191,6 +192,10 @@ Result<GetResult> View::get_spans(const std::string& key, const RenderOptions& o
       .set("root_fingerprint", base::to_hex(world.schema.fingerprint))
       .set("type", world.schema.types.front().name)
       .set("fingerprint_holds", true);
+  if (const auto place = requested_outline(options_)) {
+    out.document.set("outline", outline_of(resolved, *place));
+    return out;
+  }
   if (key.empty()) {
     out.raw = std::move(world.value);
   } else {

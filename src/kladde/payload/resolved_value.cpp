@@ -30,9 +30,9 @@ class ValueResolver {
         findings_(findings),
         digest_(digest) {}
 
-  Result<Json> run(Id root, std::string_view path) {
+  Result<Json> run(Id root, std::string_view path, std::optional<OutlinePlace> outline = {}) {
     const std::vector<std::string> steps = split_value_path(path);
-    Json json = follow(root, 0, {steps, 0});
+    Json json = follow(root, 0, {steps, 0, outline});
     if (error_) {
       return std::unexpected(std::move(*error_));
     }
@@ -52,9 +52,21 @@ class ValueResolver {
   struct Position {
     ValuePath path;
     unsigned depth = 0;
+    std::optional<OutlinePlace> outline = {};  // set if the result is an outline
+
     bool selects(std::string_view step) const { return path.empty() || path.front() == step; }
-    Position inner() const { return {path.subspan(path.empty() ? 0 : 1), depth + 1}; }
+    Position deeper() const { return {path, depth + 1, outline}; }
+    Position inner() const {
+      Position next = deeper();
+      if (!path.empty()) {
+        next.path = path.subspan(1);
+      } else if (next.outline) {
+        ++next.outline->level;
+      }
+      return next;
+    }
   };
+  using Shape = ContainerBuilder::Shape;
 
   bool stopped() const { return over_budget_ || error_.has_value(); }
   void charge(std::uint64_t bytes) {
@@ -66,11 +78,14 @@ class ValueResolver {
     missing_ = missing_ || !at.path.empty();
     return json;
   }
+  Json plain_leaf(Json json, const Position& at) {
+    return leaf(at.outline ? scalar_outline(json) : std::move(json), at);
+  }
   Json scalar_leaf(Json json, const Position& at) {
     if (digest_ != nullptr) {
       digest_->add_scalar(json);
     }
-    return leaf(std::move(json), at);
+    return plain_leaf(std::move(json), at);
   }
   void report(Id id, const char* code, const std::string& what) {
     Finding finding;
@@ -83,7 +98,7 @@ class ValueResolver {
   }
   Json unresolved(Id id, const char* code, const std::string& what, const Position& at) {
     report(id, code, what);
-    return leaf(Json::object().set("$pointer", id), at);
+    return plain_leaf(Json::object().set("$pointer", id), at);
   }
 
   Json follow(Id id, std::uint32_t type, const Position& at) {
@@ -144,19 +159,30 @@ class ValueResolver {
     if (encoding == Encoding::slotted && is_map_slot(table_, element)) {
       return map(element, bytes, at);
     }
+    return sequence(element, encoding, cursor, at);
+  }
+
+  Json sequence(std::uint32_t element, Encoding encoding, base::ByteCursor cursor,
+                const Position& at) {
+    std::uint64_t size = 0;
+    for (base::ByteCursor rest = cursor; at.outline && at.path.empty() && !rest.at_end(); ++size) {
+      reader_.take(element, encoding, rest, false);
+    }
     const auto wanted =
         at.path.empty() ? std::nullopt : base::whole_number<std::uint64_t>(at.path.front());
-    Json array = Json::array();
+    ContainerBuilder out(Shape::list, at.outline, size);
     for (std::uint64_t i = 0; !cursor.at_end() && !stopped(); ++i) {
-      if (at.path.empty()) {
-        array.push(value(element, encoding, cursor, at.inner()));
+      if (at.path.empty() && out.wants(i)) {
+        out.add_item(i, value(element, encoding, cursor, at.inner()));
+      } else if (at.path.empty() && !out.wants_any_from(i)) {
+        break;
       } else if (wanted == i) {
         return value(element, encoding, cursor, at.inner());
       } else {
         reader_.take(element, encoding, cursor, false);
       }
     }
-    return leaf(std::move(array), at);
+    return leaf(std::move(out).finish(), at);
   }
 
   void digest_elements(std::uint32_t element, Encoding encoding, base::ByteCursor& cursor,
@@ -210,17 +236,25 @@ class ValueResolver {
     const auto entry_fields = std::span(table_[slot_type].fields).subspan(1);
     const std::uint64_t slot_bytes = reader_.fixed_size(slot_type).value_or(1);
     const bool scalar = is_scalar(entry_fields[0].type);
-    Json out = scalar ? Json::object() : Json::array();
+    std::uint64_t size = 0;
+    for (std::size_t offset = 0; at.outline && offset < bytes.size(); offset += slot_bytes) {
+      size += bytes[offset] != std::byte{0} ? 1 : 0;
+    }
+    ContainerBuilder out(scalar ? Shape::object : Shape::list, at.outline, size);
     std::uint64_t live = 0;
     for (std::size_t offset = 0; offset < bytes.size() && !stopped(); offset += slot_bytes) {
       base::ByteCursor cursor(bytes.subspan(offset, slot_bytes));
       if (cursor.u8() == 0) {
         continue;
       }
+      const std::uint64_t index = live++;
+      if (at.path.empty() && !out.wants(index)) {
+        continue;
+      }
       const std::uint64_t budget = budget_;
       const Json key = scalar
                            ? value(entry_fields[0].type, Encoding::slotted, cursor, {{}, at.depth})
-                           : Json(live++);
+                           : Json(index);
       const std::string name = step_of_key(key);
       if (!at.selects(name)) {
         budget_ = budget;
@@ -232,31 +266,29 @@ class ValueResolver {
         return entry;
       }
       if (scalar) {
-        out.set(name, std::move(entry));
+        out.add_member(name, std::move(entry));
       } else {
-        out.push(std::move(entry));
+        out.add_item(index, std::move(entry));
       }
     }
-    return leaf(std::move(out), at);
+    return leaf(std::move(out).finish(), at);
   }
 
   Json fields(std::span<const TypeField> list, Encoding encoding, base::ByteCursor& cursor,
               const Position& at) {
-    Json object = Json::object();
-    for (const TypeField& field : list) {
-      if (stopped()) {
-        break;
-      }
-      if (at.path.empty()) {
+    ContainerBuilder out(Shape::object, at.outline, list.size());
+    for (std::size_t i = 0; i < list.size() && !stopped(); ++i) {
+      const TypeField& field = list[i];
+      if (at.path.empty() && out.wants(i)) {
         charge(field.name.size());
-        object.set(field.name, value(field.type, encoding, cursor, at.inner()));
-      } else if (at.selects(field.name)) {
+        out.add_member(field.name, value(field.type, encoding, cursor, at.inner()));
+      } else if (!at.path.empty() && at.selects(field.name)) {
         return value(field.type, encoding, cursor, at.inner());
       } else {
         reader_.take(field.type, encoding, cursor, false);
       }
     }
-    return leaf(std::move(object), at);
+    return leaf(std::move(out).finish(), at);
   }
 
   static std::uint64_t number(base::ByteCursor& cursor, Encoding encoding, unsigned width) {
@@ -275,15 +307,17 @@ class ValueResolver {
       digest_->add_scalar(chosen.discriminant);
     }
     if (chosen.fields.empty() || !at.selects(chosen.name)) {
-      return leaf(chosen.name, at);
+      return plain_leaf(chosen.name, at);
     }
     Json json = fields(chosen.fields, encoding, inside, at.inner());
     if (!at.path.empty()) {
       return json;
     }
-    Json tagged = Json::object();
-    tagged.set(chosen.name, std::move(json));
-    return tagged;
+    ContainerBuilder tagged(Shape::object, at.outline, 1);
+    if (tagged.wants(0)) {
+      tagged.add_member(chosen.name, std::move(json));
+    }
+    return std::move(tagged).finish();
   }
 
   Json pointer(const Type& type, Encoding encoding, base::ByteCursor& cursor, const Position& at) {
@@ -295,7 +329,7 @@ class ValueResolver {
     const std::uint32_t inner =
         table_[target].kind == TypeKind::packed ? table_[target].references.front() : target;
     return table_[inner].kind == TypeKind::sequence ? content(target, Encoding::slotted, {}, at)
-                                                    : leaf(Json(), at);
+                                                    : plain_leaf(Json(), at);
   }
 
   Json value(std::uint32_t index, Encoding encoding, base::ByteCursor& cursor, const Position& at) {
@@ -316,10 +350,10 @@ class ValueResolver {
       case TypeKind::pointer:
         return pointer(type, encoding, cursor, at);
       case TypeKind::slotted:
-        return value(type.references.front(), Encoding::slotted, cursor, {at.path, at.depth + 1});
+        return value(type.references.front(), Encoding::slotted, cursor, at.deeper());
       case TypeKind::small: {
         const std::uint8_t tag = cursor.u8().value_or(0);
-        const Position inside{at.path, at.depth + 1};
+        const Position inside = at.deeper();
         return tag == UINT8_MAX ? value(type.references[1], Encoding::packed, cursor, inside)
                                 : content(type.references[0], Encoding::packed,
                                           cursor.bytes(tag).value_or(base::ByteSpan()), inside);
@@ -376,6 +410,12 @@ Result<Json> resolve_value(const TypeTable& table, Id root, const AllocationSour
                            std::string_view path, std::uint64_t max_memory_bytes,
                            FindingSink& findings) {
   return ValueResolver(table, source, max_memory_bytes, findings).run(root, path);
+}
+
+Result<Json> outline_value(const TypeTable& table, Id root, const AllocationSource& source,
+                           std::string_view path, OutlinePlace place,
+                           std::uint64_t max_memory_bytes, FindingSink& findings) {
+  return ValueResolver(table, source, max_memory_bytes, findings).run(root, path, place);
 }
 
 Result<base::Sha256> digest_value(const TypeTable& table, Id root, const AllocationSource& source,

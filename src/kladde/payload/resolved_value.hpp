@@ -12,6 +12,7 @@
 
 #include "base/checksum.hpp"
 #include "kladde/payload/value.hpp"
+#include "kladde/payload/value_outline.hpp"
 #include "varve/finding.hpp"
 
 namespace varve::kladde {
@@ -42,6 +43,11 @@ using AllocationSource = std::function<Result<std::optional<std::string>>(Id id)
 Result<Json> resolve_value(const TypeTable& table, Id root, const AllocationSource& source,
                            std::string_view path, std::uint64_t max_memory_bytes,
                            FindingSink& findings);
+
+// The outline of that part. It reads only the allocations that the outline needs.
+Result<Json> outline_value(const TypeTable& table, Id root, const AllocationSource& source,
+                           std::string_view path, OutlinePlace place,
+                           std::uint64_t max_memory_bytes, FindingSink& findings);
 
 // Reads the whole value as resolve_value() does, but keeps only its digest (value_hasher.hpp). That
 // is meaningless after a finding.

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "base/text_coding.hpp"
 #include "engine/explain_rows.hpp"
 
 namespace varve::output {
@@ -14,12 +15,31 @@ namespace {
 
 constexpr int k_most_depth = 6;
 constexpr std::size_t k_most_members = 100'000;
+constexpr std::uint64_t k_side_file_part_bytes = 32U << 10;
 
 // What is wrong with the content, as opposed to the way to it.
 bool is_about_content(const Error& error) {
   return error.code == ErrorCode::damaged || error.code == ErrorCode::torn ||
          error.code == ErrorCode::unsupported || error.code == ErrorCode::limit ||
          error.code == ErrorCode::not_a_store;
+}
+
+// One row for each line of text, or for each few bytes of anything else.
+void add_plain_rows(model::ExplainRows& rows, std::uint64_t offset, std::string_view rest) {
+  const bool is_binary = rest.contains('\0');
+  while (!rest.empty()) {
+    const std::size_t size =
+        is_binary ? model::k_explain_raw_bytes : std::min(rest.find('\n'), rest.size() - 1) + 1;
+    const std::string_view piece = rest.substr(0, size);
+    const base::ByteSpan bytes = base::as_bytes(piece);
+    const std::string_view line = piece.substr(0, piece.find('\n'));
+    const bool is_text = !is_binary && base::is_utf8(line);
+    rows.bytes(offset, bytes, piece.size(), 1, is_text ? "line" : "bytes",
+               is_text ? std::string(line) : base::to_hex(bytes), "", ExplainRow::Check::none,
+               ExplainRow::Class::payload);
+    offset += piece.size();
+    rest.remove_prefix(piece.size());
+  }
 }
 
 }  // namespace
@@ -100,6 +120,10 @@ Result<void> StoreExplainer::explain_directory(const ExplainRequest& where) {
 
 Result<void> StoreExplainer::explain_member(const std::string& file,
                                             std::optional<std::uint64_t> offset) {
+  if (!file.empty() && target_.format->detect_member(
+                           *target_.files, path_in_store(target_.path, file)) == Confidence::none) {
+    return explain_side_file(file, offset);
+  }
   member_ = file;
   rows_.use_member(file);
   ExplainRequest request;
@@ -118,6 +142,37 @@ Result<void> StoreExplainer::explain_member(const std::string& file,
   member_.clear();
   rows_.use_member("");
   return done;
+}
+
+Result<void> StoreExplainer::explain_side_file(const std::string& file,
+                                               std::optional<std::uint64_t> offset) {
+  const std::string path = path_in_store(target_.path, file);
+  VARVE_ASSIGN(const auto opened, target_.files->open_file(path, io::OpenMode::read));
+  VARVE_ASSIGN(const io::FileIdentity identity, opened->identity());
+  const std::uint64_t size = identity.size_bytes;
+  if (size != 0) {
+    VARVE_TRY(model::check_offset({file, offset}, size, path));
+  }
+  model::ExplainRows rows(file, offset, rows_, size);
+  if (target_.side_files == SideFiles::hidden) {
+    rows.bytes(0, {}, size, 0, "side file", "",
+               "not a part of the format; `varve explain` prints its content",
+               ExplainRow::Check::none, ExplainRow::Class::payload);
+    return {};
+  }
+  for (std::uint64_t begin = 0; begin < size; begin += k_side_file_part_bytes) {
+    if (!rows.wants(begin, begin + k_side_file_part_bytes)) {
+      continue;
+    }
+    std::string part(static_cast<std::size_t>(std::min(size - begin, k_side_file_part_bytes)), 0);
+    VARVE_ASSIGN(const std::size_t got,
+                 opened->read_at(std::as_writable_bytes(std::span(part)), begin));
+    part.resize(got);
+    rows.container(begin, got, 0, "side file", "",
+                   "not a part of the format; only `varve verify` checks it");
+    add_plain_rows(rows, begin, part);
+  }
+  return {};
 }
 
 // Not even the first unit could be made out.
@@ -139,6 +194,9 @@ Result<void> StoreExplainer::explain_raw(const std::string& file, const Error& e
 Result<void> StoreExplainer::explain_members(const ExplainRequest& where) {
   std::set<std::string> members;
   VARVE_TRY(find_members("", 0, members));
+  if (!where.file.empty() && is_member(where.file)) {
+    members.insert(where.file);  // it may be a side file
+  }
   for (const std::string& file : members) {
     if (model::selects_file(where.file, file) && !rows_.seen().contains(file)) {
       VARVE_TRY(explain_member(file, where.offset));

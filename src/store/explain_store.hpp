@@ -2,6 +2,7 @@
 // Explaining what is there, also where the store as a whole cannot be opened.
 #pragma once
 
+#include <cstdint>
 #include <set>
 #include <string>
 #include <string_view>
@@ -11,12 +12,17 @@
 
 namespace varve::output {
 
+// A side file lies in a store without being a part of its format, like an archive's list of gaps.
+// It may be anything that an operator has put there, so a server shows only its size.
+enum class SideFiles : std::uint8_t { hidden, shown };
+
 // What is to be explained: a store, or a file that may be a member of one.
 struct ExplainTarget {
   io::FileSystem* files = nullptr;
   const Format* format = nullptr;
   std::string path;
   OpenOptions options;
+  SideFiles side_files = SideFiles::hidden;
 };
 
 class StoreExplainer final : private FindingSink {
@@ -35,6 +41,7 @@ class StoreExplainer final : private FindingSink {
   Result<void> explain_directory(const ExplainRequest& where);
   // One file by itself, `file` relative to the store.
   Result<void> explain_member(const std::string& file, std::optional<std::uint64_t> offset);
+  Result<void> explain_side_file(const std::string& file, std::optional<std::uint64_t> offset);
   Result<void> explain_raw(const std::string& file, const Error& error);
   // All files below the store that look like members and had no rows yet.
   Result<void> explain_members(const ExplainRequest& where);

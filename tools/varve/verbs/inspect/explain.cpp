@@ -212,7 +212,7 @@ Result<int> explain(Session& session, const std::string& path, const std::string
   }
   const output::ExplainTarget what{
       remote_files != nullptr ? remote_files.get() : &session.context().files, target.format,
-      serve::shown_address(target.path), open_options(target)};
+      serve::shown_address(target.path), open_options(target), output::SideFiles::shown};
   if (session.json()) {
     FindingList findings(limit);
     JsonRows rows(session, target);

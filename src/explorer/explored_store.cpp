@@ -169,10 +169,11 @@ ExploredStore::CheckState ExploredStore::check() {
     state.age_s =
         std::chrono::duration<double>(std::chrono::steady_clock::now() - result_->begun).count();
   }
-  const bool wanted = result_ == nullptr
-                          ? bytes_ <= k_unasked_bytes
-                          : changed && bytes_ <= k_again_unasked_bytes &&
-                                state.age_s >= 1 + k_check_rest_factor * result_->elapsed_s;
+  bool wanted = bytes_ <= k_unasked_bytes;
+  if (result_ != nullptr) {
+    wanted = wanted && changed && state.age_s >= 1 + k_check_rest_factor * result_->elapsed_s &&
+             (bytes_ <= k_again_unasked_bytes || result_->report.verdict != Verdict::clean);
+  }
   if (wanted && check_ == nullptr) {
     begin_check_locked();
   }

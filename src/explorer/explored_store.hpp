@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -34,11 +35,10 @@ class ExploredStore {
 
   // For an answer, not for a check: what an earlier answer learned of unchanged files is not read
   // again.
-  Result<std::unique_ptr<StoreView>> open(io::FileSystem& files, bool with_numbers = false) const {
+  Result<std::unique_ptr<StoreView>> open(
+      io::FileSystem& files, const std::map<std::string, std::string>& more_options = {}) const {
     OpenOptions options = open_;
-    if (with_numbers) {
-      options.options.emplace("numbers", "");
-    }
+    options.options.insert(more_options.begin(), more_options.end());
     return (remembering_ ? *remembering_ : format_).open(files, path_, options);
   }
 
@@ -50,7 +50,7 @@ class ExploredStore {
     bool needs_asking = false;                  // large: a check is begun only if asked for
   };
   // The check, begun if there is none yet and the store is not too large to be read unasked; a
-  // small store that changed is checked again.
+  // small store that changed is checked again, and so is a broken one, which may have been repaired.
   CheckState check();
   // Begins a check, unless one runs.
   void begin_check();

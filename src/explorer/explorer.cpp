@@ -12,6 +12,7 @@
 #include "http/parameters.hpp"
 #include "model/newer_data.hpp"
 #include "store/damage_advice.hpp"
+#include "store/next_step.hpp"
 
 namespace varve::serve {
 
@@ -22,7 +23,7 @@ constexpr std::size_t k_longest_id = 64;
 constexpr std::pair<std::string_view, StoreDocument*> k_documents[] = {
     {"record", record_document},     {"explain", explain_document}, {"stats", stats_document},
     {"jobs", jobs_document},         {"table", table_document},     {"accounts", accounts_document},
-    {"activity", activity_document}, {"tables", tables_document}};
+    {"activity", activity_document}, {"tables", tables_document}, {"fate", fate_document}, {"outline", outline_document}};
 
 // The store's name or the last component of its path, of characters that need no escape anywhere;
 // different for each store.
@@ -93,11 +94,21 @@ class Explorer::Call {
     if (state.result == nullptr) {
       return json;
     }
-    if (std::ranges::any_of(state.result->findings.findings(), &Finding::is_newer)) {
-      json.set("advice", "a later release has written a part of this store, so " +
-                             std::string(model::k_newer_data_advice));
-    } else if (state.result->report.verdict == Verdict::damaged) {
-      json.set("advice", store::damage_advice(store_.files(), store_.path()));
+    const std::string upgrade = "a later release has written a part of this store, so " +
+                                std::string(model::k_newer_data_advice);
+    const CheckResult& result = *state.result;
+    switch (store::next_step(store_.format(), result.report.verdict, result.findings)) {
+      case store::NextStep::none:
+        break;
+      case store::NextStep::repair:
+        json.set("advice", store::damage_advice(store_.files(), store_.path()));
+        break;
+      case store::NextStep::upgrade:
+        json.set("advice", upgrade);
+        break;
+      case store::NextStep::repair_and_upgrade:
+        json.set("advice", store::damage_advice(store_.files(), store_.path()) + "; " + upgrade);
+        break;
     }
     return json;
   }

@@ -4,10 +4,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "encoders/report_json.hpp"
 #include "explorer/record_pages.hpp"
 #include "http/parameters.hpp"
 #include "model/job_queue_format.hpp"
+#include "model/job_story.hpp"
+#include "model/outline_option.hpp"
 #include "store/explain_store.hpp"
 #include "store/get.hpp"
 
@@ -84,6 +87,9 @@ Result<Json> jobs_document(const ExploredStore& store, io::FileSystem& files,
   }
   VARVE_ASSIGN(browsing.filter.worker, text_parameter(request, "task", k_longest_name));
   VARVE_ASSIGN(browsing.filter.id, text_parameter(request, "id", k_longest_name));
+  if (!browsing.filter.id.empty()) {
+    VARVE_TRY(model::check_job_id(browsing.filter.id));
+  }
   VARVE_ASSIGN(browsing.filter.error, text_parameter(request, "q", k_longest_name));
   VARVE_ASSIGN(browsing.after, text_parameter(request, "after", k_longest_name));
   VARVE_ASSIGN(browsing.with_summary, flag_parameter(request, "summary"));
@@ -141,6 +147,25 @@ Result<Json> record_document(const ExploredStore& store, io::FileSystem& files,
   return json.set("findings", output::findings_json(findings));
 }
 
+Result<Json> outline_document(const ExploredStore& store, io::FileSystem& files,
+                              const HttpRequest& request) {
+  VARVE_ASSIGN(const std::string path, text_parameter(request, "path", k_longest_name));
+  VARVE_ASSIGN(const auto start, unsigned_parameter(request, "start"));
+  VARVE_ASSIGN(const auto view,
+               store.open(files, {{model::k_outline_option, std::to_string(start.value_or(0))}}));
+  FindingList findings(k_most_findings);
+  VARVE_ASSIGN(const GetResult result, store::get(*view, path.empty() ? "/" : path, {}, findings));
+  const Json* const outline = result.document.find("outline");
+  const Json* const type = result.document.find("type");
+  if (outline == nullptr || type == nullptr) {
+    return fail(ErrorCode::unsupported, reasons::k_not_offered, "the store is not a document");
+  }
+  return Json::object()
+      .set("type", *type)
+      .set("outline", *outline)
+      .set("findings", output::findings_json(findings));
+}
+
 Json check_json(const ExploredStore::CheckState& state) {
   Json json = Json::object();
   json.set("running", state.progress.running)
@@ -158,6 +183,7 @@ Json check_json(const ExploredStore::CheckState& state) {
   // Findings have a call of their own.
   FindingList none(0);
   json.set("report", output::verify_json(result.report, none, result.elapsed_s))
+      .set("outcome", result.outcome)
       .set("age_s", state.age_s)
       .set("errors", result.findings.errors())
       .set("warnings", result.findings.warnings())

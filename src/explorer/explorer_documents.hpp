@@ -31,7 +31,8 @@ using StoreDocument = Result<Json>(const ExploredStore& store, io::FileSystem& f
                                    const HttpRequest& request);
 StoreDocument record_document, explain_document, stats_document;
 StoreDocument jobs_document;  // of a queue
-StoreDocument tables_document, table_document, accounts_document,
+StoreDocument outline_document;  // of a document
+StoreDocument tables_document, table_document, accounts_document, fate_document,
     activity_document;  // of an archive
 
 // ErrorCode::unsupported for a store of another format.

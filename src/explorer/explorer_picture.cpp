@@ -91,6 +91,19 @@ bool is_asked_for(const Finding& finding, const std::string& severity, const std
                               finding.offset + std::max<std::uint64_t>(finding.length, 1) > from));
 }
 
+// Null if the finding is about no byte of the map: about a side file, a missing one, or the store.
+Json place_on_map(const UnitIndex& index, const Finding& finding) {
+  const UnitIndex::File* file = index.find(finding.file);
+  if (file == nullptr) {
+    file = index.find("");  // the store is one file
+  }
+  if (file == nullptr || file->bytes == 0) {
+    return {};
+  }
+  // A file that is too short has its fault past its end.
+  return Json::object().set("file", file->name).set("offset", std::min(finding.offset, file->bytes - 1));
+}
+
 }  // namespace
 
 Result<Json> map_document(const CheckResult& result, const HttpRequest& request) {
@@ -137,7 +150,7 @@ Result<Json> findings_document(const CheckResult& result, const HttpRequest& req
       continue;
     }
     if (found >= start && found - start < limit) {
-      list.push(output::finding_json(finding));
+      list.push(output::finding_json(finding).set("place", place_on_map(result.units, finding)));
     }
     ++found;
   }

@@ -5,8 +5,10 @@
 #include <deque>
 #include <utility>
 
-#include "encoders/report_json.hpp"
 #include "engine/batch_slice.hpp"
+#include "explorer/explorer_documents.hpp"
+#include "explorer/read_findings.hpp"
+#include "model/job_diagnostic.hpp"
 #include "model/job_queue_format.hpp"
 #include "model/table_options.hpp"
 #include "store/row_stream.hpp"
@@ -19,7 +21,6 @@ constexpr std::size_t k_most_lists = 8;
 constexpr auto k_list_lives = std::chrono::seconds(60);
 constexpr std::size_t k_page_bytes = 4U << 20;
 constexpr std::size_t k_page_line_bytes = 16U << 10;
-constexpr std::size_t k_findings_told = 20;
 // Above it a cursor is taken for "the end".
 constexpr std::uint64_t k_greatest_cursor = UINT64_MAX >> 1;
 
@@ -50,7 +51,14 @@ class RecordList {
   }
 
   Result<void> begin(const ExploredStore& store, ScanRequest request, bool with_numbers = false) {
-    VARVE_ASSIGN(view_, store.open(files_, with_numbers));
+    std::map<std::string, std::string> options;
+    if (with_numbers) {
+      options.emplace("numbers", "");
+    }
+    VARVE_ASSIGN(view_, store.open(files_, options));
+    if (face_ == Face::state && require_archive(store)) {
+      findings_ = ReadFindings(ReadFindings::Rows::live);
+    }
     // Of 64 bits, that is: a "seq" of fewer is a counter that says nothing of the place in the log.
     const Schema& schema = view_->schema(face_);
     const int seq = schema.find("seq");
@@ -121,7 +129,7 @@ class RecordList {
   }
 
   bool ended() const { return ended_; }
-  const FindingList& findings() const { return findings_; }
+  const ReadFindings& findings() const { return findings_; }
 
  private:
   // True if the batch has a row at the position.
@@ -158,6 +166,9 @@ class RecordList {
       job.id = column("job_id").bytes(0);
       job.inserted_at = column("inserted_at").value<std::uint64_t>(0);
       row.error = job_failure_(job).message;
+      if (const Column& code = column("diagnostic_code"); row.error.empty() && !code.is_null(0)) {
+        row.error = model::diagnostic_text(code.value<std::uint8_t>(0));
+      }
     }
     return row;
   }
@@ -179,7 +190,7 @@ class RecordList {
   ReadingFiles first_files_;
   ReadingFiles files_;
   std::shared_ptr<StoreView> view_;
-  FindingList findings_{k_findings_told};
+  ReadFindings findings_{ReadFindings::Rows::log};
   std::optional<Batch> batch_;
   std::size_t position_ = 0;
   bool ended_ = false;
@@ -219,7 +230,7 @@ Json row_json(const PageRow& row) {
 }
 
 Json page_json(const RecordQuery& query, const std::string& generation,
-               const std::vector<PageRow>& rows, bool more, const FindingList& findings,
+               const std::vector<PageRow>& rows, bool more, const ReadFindings& findings,
                bool by_seq = false) {
   Json list = Json::array();
   for (const PageRow& row : rows) {
@@ -232,13 +243,11 @@ Json page_json(const RecordQuery& query, const std::string& generation,
       .set("start", query.start)
       .set("rows", std::move(list))
       .set("more", more)
-      .set("verdict", to_text(findings.verdict()))
-      .set("findings", output::findings_json(findings))
       .set("warnings", Json::Array(query.warnings.begin(), query.warnings.end()));
   if (by_seq && !rows.empty() && rows.front().seq && rows.back().seq) {
     json.set("first_seq", *rows.front().seq).set("last_seq", *rows.back().seq);
   }
-  return json;
+  return findings.added_to(std::move(json));
 }
 
 }  // namespace
@@ -262,7 +271,7 @@ Result<Json> RecordPages::page(ExploredStore& store, const std::string& generati
   if (cursor) {
     const bool above = query.after.has_value() != query.newest_first;
     if (!narrow(request.predicate, *cursor, above)) {
-      return page_json(query, generation, {}, false, FindingList());
+      return page_json(query, generation, {}, false, ReadFindings(ReadFindings::Rows::log));
     }
     const bool only_seq =
         query.predicate.terms.empty() && !query.predicate.since_us && !query.predicate.until_us;
@@ -289,7 +298,7 @@ Result<Json> RecordPages::page(ExploredStore& store, const std::string& generati
     return fail(ErrorCode::io, "stopped", "the request was cancelled");
   }
   const bool more = !list->ended();
-  const FindingList findings = list->findings();
+  const ReadFindings findings = list->findings();
   if (query.before) {
     std::ranges::reverse(rows);
   } else if (more && !rows.empty() && (!by_seq || rows.back().seq)) {

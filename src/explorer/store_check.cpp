@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "explorer/store_check.hpp"
+#include "base/checksum.hpp"
+#include "base/format.hpp"
 #include "base/start_thread.hpp"
 #include "store/backup/backup_directory.hpp"
 
@@ -34,6 +36,14 @@ class ProgressSink final : public ExplainSink {
   std::function<void(std::uint64_t)> progress_;
   std::uint64_t done_ = 0;
 };
+
+std::string outcome_of_check(const CheckResult& result) {
+  std::string text(to_text(result.report.verdict));
+  for (const Finding& finding : result.findings.findings()) {
+    text += base::format("\n{} {} {}", finding.code, finding.file, finding.offset);
+  }
+  return base::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
+}
 
 }  // namespace
 
@@ -83,6 +93,7 @@ void StoreCheck::run(std::string generation) {
     result->error = fail(ErrorCode::limit, "memory", e.what()).error();
     result->report.verdict = Verdict::unknown;
   }
+  result->outcome = outcome_of_check(*result);
   const std::scoped_lock lock(mutex_);
   progress_.running = false;
   if (!sign_->raised()) {

@@ -20,6 +20,7 @@ namespace varve::serve {
 
 struct CheckResult {
   std::string generation;  // of the store when the check began
+  std::string outcome;     // differs between two checks if their verdicts or findings do
   VerifyReport report;
   FindingList findings;
   output::UnitIndex units;

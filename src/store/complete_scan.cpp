@@ -42,13 +42,14 @@ class CompletenessGuard final : public BatchSink, public FindingSink {
 
  private:
   std::optional<Error> refusal_at(const Finding& finding) const {
-    if (is_damage(finding)) {
+    const std::optional<Doubt> doubt = doubt_of(finding);
+    if (doubt == Doubt::damage) {
       return damage_refusal(finding, store_, "--partial");
     }
-    if (model::is_open_gap(finding) && !request_.options.contains(model::k_allow_gap_option)) {
+    if (doubt == Doubt::open_gap && !request_.options.contains(model::k_allow_gap_option)) {
       return gap_refusal(finding, store_);
     }
-    if (finding.kind == model::k_no_deletions_kind) {
+    if (doubt == Doubt::no_deletions) {
       return fail(ErrorCode::invalid_argument, finding.code,
                   finding.message +
                       "; read the whole log or one of its tables, such as posts_log; "
@@ -71,6 +72,19 @@ class CompletenessGuard final : public BatchSink, public FindingSink {
 bool is_damage(const Finding& finding) {
   return finding.severity == Severity::error &&
          (finding.verdict > Verdict::torn || model::shows_lost_records(finding));
+}
+
+std::optional<Doubt> doubt_of(const Finding& finding) {
+  if (is_damage(finding)) {
+    return Doubt::damage;
+  }
+  if (model::is_open_gap(finding)) {
+    return Doubt::open_gap;
+  }
+  if (finding.kind == model::k_no_deletions_kind) {
+    return Doubt::no_deletions;
+  }
+  return std::nullopt;
 }
 
 Error damage_refusal(const Finding& finding, const std::string& store, std::string_view option) {

@@ -11,6 +11,7 @@
 // resumes, see ContinuedScan.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -21,6 +22,11 @@ namespace varve::store {
 
 // Whether the finding shows that records which a writer may have acknowledged cannot be read.
 bool is_damage(const Finding& finding);
+
+// The rows of the table above.
+enum class Doubt : std::uint8_t { damage, open_gap, no_deletions };
+// Unset if an answer is complete despite the finding.
+std::optional<Doubt> doubt_of(const Finding& finding);
 
 // The error of a read that stops at such a finding. `option` lets a reader pass it. `store` may be
 // empty; the error then names only the file.

@@ -15,9 +15,9 @@
 
 #include "base/reasons.hpp"
 #include "base/words.hpp"
-#include "encoders/report_json.hpp"
 #include "engine/batch_slice.hpp"
 #include "explorer/explorer_documents.hpp"
+#include "explorer/read_findings.hpp"
 #include "explorer/record_pages.hpp"
 #include "http/parameters.hpp"
 #include "jss/lexicon/catalog.hpp"
@@ -25,6 +25,7 @@
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/marker_body.hpp"
 #include "jss/read/log_order.hpp"
+#include "jss/state/dropped_removals.hpp"
 #include "jss/state/fold_scan.hpp"
 #include "jss/state/live_records.hpp"
 #include "jss/state/wanted_records.hpp"
@@ -46,7 +47,6 @@ constexpr std::uint64_t k_min_search_ms = 700;
 constexpr std::uint64_t k_max_search_ms = 60'000;
 // More accounts than this occur in most blocks.
 constexpr std::size_t k_max_filtered_accounts = 128;
-constexpr std::size_t k_max_table_findings = 20;
 
 using Dids = std::set<std::string, std::less<>>;
 
@@ -151,14 +151,16 @@ class TablePage {
     if (is_download_) {
       VARVE_TRY(accounts_.add_all(store_, archive_, findings_));
     }
-    return Json::object()
-        .set("rows", std::move(rows))
+    if (const auto directory = store_.files().open_directory(store_.path())) {
+      jss::warn_of_dropped_removals(**directory, {.deletes = true, .accounts = true}, findings_);
+    }
+    Json page = Json::object();
+    page.set("rows", std::move(rows))
         .set("accounts", accounts_.json())
         .set("next", next_)
         .set("words", Json::Array(search_.terms().begin(), search_.terms().end()))
-        .set("warnings", Json::Array(warnings_.begin(), warnings_.end()))
-        .set("verdict", to_text(findings_.verdict()))
-        .set("findings", output::findings_json(findings_));
+        .set("warnings", Json::Array(warnings_.begin(), warnings_.end()));
+    return findings_.added_to(std::move(page));
   }
 
  private:
@@ -346,7 +348,7 @@ class TablePage {
   AccountFacts accounts_;
   Json next_;
   std::vector<std::string> warnings_;
-  FindingList findings_{k_max_table_findings};
+  ReadFindings findings_{ReadFindings::Rows::live};
 };
 
 // False if the recorder's filter excludes the table's records, and the archive has none either.
@@ -441,7 +443,7 @@ Result<Json> accounts_document(const ExploredStore& store, io::FileSystem& files
   VARVE_TRY(require_archive(store));
   VARVE_ASSIGN(const auto archive, store.open(files));
   VARVE_ASSIGN(const std::string handle, text_parameter(request, "handle", k_longest_name));
-  FindingList findings(k_max_table_findings);
+  ReadFindings findings(ReadFindings::Rows::live);
   AccountFacts accounts;
   for (auto [at, end] = request.parameters.equal_range("did"); at != end; ++at) {
     accounts.wanted.insert(at->second);
@@ -456,10 +458,7 @@ Result<Json> accounts_document(const ExploredStore& store, io::FileSystem& files
     VARVE_TRY(scan_events(*archive, markers_of(store, {}), findings, find_owner));
   }
   VARVE_TRY(accounts.add_all(store, *archive, findings));
-  return Json::object()
-      .set("accounts", accounts.json())
-      .set("verdict", to_text(findings.verdict()))
-      .set("findings", output::findings_json(findings));
+  return findings.added_to(Json::object().set("accounts", accounts.json()));
 }
 
 }  // namespace varve::serve

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Asking the server. An answer that is not ready is asked for again; a view that is left gives up.
 import { byId } from "./explorer-dom.js";
+import { parseJson } from "./explorer-parse.js";
 
 const wait = (ms, signal) => new Promise((resolve, reject) => {
   const timer = setTimeout(resolve, ms);
@@ -18,10 +19,6 @@ function count(step) {
   busy += step;
   byId("progress").hidden = busy === 0;
 }
-
-// Keeps the digits of an integer that a double cannot hold.
-const exactNumbers = (key, value, parsed) => (parsed && Number.isInteger(value) &&
-  !Number.isSafeInteger(value) ? JSON.rawJSON(parsed.source) : value);
 
 // The document under a path, with `asOf`, the time in milliseconds at which the store was so.
 // Throws { title, message, status } where there is none.
@@ -50,7 +47,7 @@ export async function ask(path, parameters = {}, { signal, method = "GET" } = {}
       if (!response.headers.get("Content-Type")?.includes("json")) {
         throw { title: "The server is not responding. ", message: `The status is ${response.status}.` };
       }
-      const json = JSON.parse(await response.text(), exactNumbers);
+      const json = parseJson(await response.text());
       if (response.status === 200) return { ...json, asOf: Date.now() - 1000 * response.headers.get("Age") };
       if (response.status !== 202) {
         throw { title: titles[response.status], message: json.message, status: response.status,

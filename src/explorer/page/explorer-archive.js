@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // An archive: its events over time, then the newest rows of a table, a search or a thread.
 import { chart } from "./explorer-chart.js";
-import { card, clockText, counted, el, empty, filterForm, grouped, notice, problem, textField, textOf }
+import { card, clockText, counted, doubts, el, empty, filterForm, grouped, notice, problem, textField, textOf }
   from "./explorer-dom.js";
+import { fateOf } from "./explorer-fate.js";
 import { csvOf, post, tableOf, threadOf } from "./explorer-posts.js";
-import { gaps } from "./explorer-records.js";
 
 const postType = "app.bsky.feed.post";
 const pageRows = 50;
@@ -17,6 +17,8 @@ const threadMarginUs = 3600e6;
 // A post's URI, and its link in Bluesky's web application.
 const postAddresses = [/^at:\/\/(?<author>[^/\s]+)\/app\.bsky\.feed\.post\/(?<rkey>[^/\s]+)$/,
   /^(https?:\/\/)?[\w.-]+\/profile\/(?<author>[^/\s]+)\/post\/(?<rkey>[^/\s?#]+)\S*$/];
+// The same for an account.
+const accountAddresses = [/^at:\/\/(?<author>[^/\s]+)\/?$/, /^(https?:\/\/)?[\w.-]+\/profile\/(?<author>[^/\s?#]+)\/?([?#]\S*)?$/];
 
 // The archive's tables, and the one that the address shows: by default, the first that has rows.
 async function tablesOf({ api, parameters: { table, thread, q, account }, signal }) {
@@ -62,11 +64,16 @@ async function didOf({ api, signal }, account) {
   return (await api.ask("accounts", { handle: account.replace(/^@/, "") }, { signal })).accounts[0]?.did;
 }
 
-const addressedPost = (text = "") => postAddresses.map((form) => form.exec(text.trim())).find(Boolean)?.groups;
+const addressed = (forms, text = "") => forms.map((form) => form.exec(text.trim())).find(Boolean)?.groups;
+const addressedPost = (text) => addressed(postAddresses, text);
+const addressedAccount = (text) => addressed(accountAddresses, text)?.author.replaceAll(/%3A/gi, ":");
 
 // The parameters of the request `table` for what the address selects.
 async function selectionOf(context) {
-  const { q, account, thread, since, until, resyncs } = context.parameters;
+  const { thread, since, until, resyncs } = context.parameters;
+  let { q, account } = context.parameters;
+  if (addressedAccount(q)) [q, account] = [undefined, q];
+  account = addressedAccount(account) ?? account;
   const { name: table, builtin, isPosts } = context.kept.tables.shown;
   // In another table, the same search finds the post's likes or reposts.
   const pasted = isPosts && (addressedPost(q) ?? addressedPost(account));
@@ -90,6 +97,7 @@ class Reader {
   rows = [];
   accounts = new Map();
   notices = new Map();
+  doubts = new Set();
   next = {};
   words = [];
   olderPosts = new Map(); // by URI: the rows of a lookup, which has at most one
@@ -150,9 +158,17 @@ class Reader {
     for (const one of told.accounts) this.accounts.set(one.did, { ...this.accounts.get(one.did), ...one });
     const slow = told.findings.find((one) => one.code === "no-index");
     if (slow) this.notices.set(slow.code, notice(textOf(slow.message)));
-    if (told.verdict !== "clean" && told.verdict !== "torn") {
-      this.notices.set("gaps", gaps(this.context, told)).set("effect", notice("The missing events may have deleted " +
-        "some of these records, or hidden their accounts. Do not publish them."));
+    for (const sentence of told.doubts) this.doubts.add(textOf(sentence));
+    if (told.doubts.length) this.notices.set("doubts", doubts(this.context, { doubts: [...this.doubts] }));
+  }
+
+  // Says so if a post that the address names was deleted.
+  async readFates() {
+    const { thread, uri } = this.selection;
+    const wanted = new Map([[thread, "The thread's first post"], [uri ?? this.context.parameters.post, "This post"]]);
+    for (const [one, what] of wanted) {
+      if (!one || this.notices.has(one) || this.has(one) || this.olderPosts.get(one)?.length) continue;
+      this.notices.set(one, el("div", {}, (await fateOf(this.context, one, what)).news));
     }
   }
 
@@ -205,7 +221,7 @@ function controls(context) {
   resyncs ? "Leave out resyncs" : "Include resyncs");
   return [el("div", { class: "head" }, title, el("span", { class: "spring" }), thread ? download : toggle),
     thread ? "" : filterForm((values) => context.go("content", { table, resyncs, ...values }),
-      textField("q", "words", q, "text, or a post's link", "grow"), textField("account", "account", account, "handle or DID", "wide"),
+      textField("q", "words", q, "text, or a link", "grow"), textField("account", "account", account, "handle or DID", "wide"),
       textField("since", "recorded since (UTC)", since, "e.g. 2h ago"),
       textField("until", "recorded before (UTC)", until, "e.g. 2026-07-03"),
       el("button", { class: "main" }, "Search"),
@@ -241,10 +257,11 @@ async function showRows(context, list) {
     }
     more.hidden = !reader.next;
     status.textContent = reader.next ? `The newest ${found()}.` : reader.rows.length ? `${found()} in all.` : `No ${builtin ? name : "rows"} match.`;
-    const known = JSON.stringify([reader.notices.size, ...reader.accounts]);
+    const known = JSON.stringify([reader.notices.size, reader.doubts.size, ...reader.accounts]);
     if (before === 0 && !context.kept.scrolled) body.querySelector('.post[aria-current="true"]')?.scrollIntoView({ block: "center" });
+    await reader.readFates();
     await reader.readAccounts(before);
-    if (known !== JSON.stringify([reader.notices.size, ...reader.accounts])) draw();
+    if (known !== JSON.stringify([reader.notices.size, reader.doubts.size, ...reader.accounts])) draw();
   };
   const step = thread ? threadRows : pageRows;
   more.addEventListener("click", () => read(reader.rows.length + step).catch((error) => list.append(problem(error))));

@@ -50,9 +50,11 @@ function table(told) {
       el("tbody", {}, told.rows.flatMap(rowOf))));
 }
 
-async function filesOf(api, signal) {
+async function filesOf({ api, signal, showsCheck }) {
   try {
-    return (await api.ask("map", {}, { signal })).files;
+    const told = await api.ask("map", {}, { signal });
+    showsCheck(told.check);
+    return told.files;
   } catch {
     return [];
   }
@@ -77,7 +79,7 @@ function form(context, names, file, offset) {
 export async function bytes(context) {
   const { panel, api, signal, parameters, address } = context;
   panel.replaceChildren(empty("Reading…"));
-  const files = await filesOf(api, signal);
+  const files = await filesOf(context);
   const names = files.map((f) => f.name);
   const file = parameters.file ?? names[0] ?? "";
   const offset = parameters.offset ?? "0";
@@ -117,6 +119,6 @@ export async function bytes(context) {
     table(told),
     told.rows_cut ? el("p", { class: "soft" }, "Only the first rows are shown; varve explain prints all of them.") : "",
     ...found.length ? [el("h3", { class: "apart" }, "Findings for this unit"),
-      el("div", { class: "list" }, found.map((f) => findingRow(context, f)))] : []);
-  document.addEventListener("step-up", () => history.back(), { signal });
+      el("div", { class: "list" }, found.map((f) => findingRow(context, { ...f, place: { file, offset: f.offset } })))] : []);
+  document.addEventListener("step-up", () => context.back(address("map", { file })), { signal });
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Making elements and words. What comes from a store only ever becomes text.
+import { sourceOf } from "./explorer-parse.js";
 
 // Characters that would not be seen, or would turn the text around them, become visible.
 export const visible = (text) => text.replace(/[\u0000-\u0009\u000b-\u001f]/g,
@@ -59,16 +60,26 @@ export function durationText(ms) {
   return `${grouped(Math.floor(ms / size))} ${unit}`;
 }
 
-// "5 min ago" or "in 2 h", with the exact time as its title.
-export function relative(ms) {
-  if (!clockText(ms)) return "";
-  const past = Date.now() - ms;
-  return el("time", { title: `${clockText(ms)} UTC` },
-    past < 0 ? `in ${durationText(-past)}` : `${durationText(past)} ago`);
+function tickOne(clock) {
+  const past = Date.now() - clock.dataset.at;
+  let text = durationText(Math.max(0, past));
+  if (!("bare" in clock.dataset)) text = past < 0 ? `in ${durationText(-past)}` : `${text} ago`;
+  if (clock.textContent !== text) clock.textContent = text;
+  return clock;
 }
 
+// Advances the page's clocks.
+export const tick = () => document.querySelectorAll("time[data-at]").forEach(tickOne);
+
+const runningClock = (ms, bare) =>
+  clockText(ms) && tickOne(el("time", { title: `${clockText(ms)} UTC`, "data-at": ms, "data-bare": bare }));
+
+// Two running clocks, with the exact time as their title: "5 min ago" or "in 2 h", and "5 min".
+export const relative = (ms) => runningClock(ms, false);
+export const elapsed = (ms) => runningClock(ms, true);
+
 // Text that is not UTF-8 arrives as an object.
-export const textOf = (value) => (typeof value === "object" && value ? JSON.stringify(value) : String(value ?? ""));
+export const textOf = (value) => (typeof value === "object" && value ? sourceOf(value) : String(value ?? ""));
 
 // "0x1f" and "31" to a decimal text, or null.
 export function parseOffset(text) {
@@ -89,6 +100,14 @@ export const empty = (text) => el("p", { class: "empty" }, text);
 
 export const notice = (...text) => el("div", { class: "problem mild" }, el("p", {}, ...text));
 
+// The server marks commands with backticks.
+export const withCode = (text) => text.split("`").map((part, at) => (at % 2 ? el("code", {}, part) : part));
+
+// Why the rows of an answer may be incomplete or wrong.
+export const doubts = (context, told) => (told.doubts.length === 0 ? "" : el("div", { class: "problem mild doubts" },
+  told.doubts.map((sentence) => el("p", {}, withCode(textOf(sentence)))),
+  el("p", {}, el("a", { href: context.address("findings") }, "All findings"))));
+
 export const card = (title, ...body) => el("section", { class: "card" }, el("h2", {}, title), ...body);
 
 // `rows` are arrays of cells. On a narrow screen each row becomes a block, with its cells labelled.
@@ -108,7 +127,7 @@ export const filterForm = (submit, ...fields) => el("form", { class: "form", ons
 export function copyButton(label, text) {
   const button = el("button", { type: "button", onclick: async () => {
     try {
-      await navigator.clipboard.writeText(text());
+      await navigator.clipboard.writeText(await text());
       button.textContent = "Copied";
     } catch {
       button.textContent = "Copy failed";

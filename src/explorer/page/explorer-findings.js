@@ -4,20 +4,26 @@ import { chip, counted, el, empty, fileText, grouped, roving } from "./explorer-
 
 const page = 100;
 
+// Shown while the store differs from the one that was checked.
+export function staleNote(context, check) {
+  const note = el("span", { class: "soft", hidden: !check.changed }, "The store has changed since the check.");
+  document.addEventListener("store-told", ({ detail }) => { note.hidden = !detail.check.changed; }, { signal: context.signal });
+  return note;
+}
+
 export function findingRow(context, finding) {
   const place = `${fileText(finding.file, context.store)} at ${grouped(finding.offset)}` +
     (finding.length !== "0" ? `, ${counted(finding.length, "byte")}` : "");
   const values = finding.expected !== null || finding.actual !== null
     ? `${/[.!?]$/.test(finding.message) ? "" : "."} Expected ${finding.expected ?? "nothing"}, found ${finding.actual ?? "nothing"}.` : "";
-  const where = { file: finding.file, offset: finding.offset };
   return el("div", { class: "finding", role: "group", "aria-label": `${finding.severity}: ${finding.code}` },
     el("div", {}, chip(finding.severity)),
     el("div", {}, el("b", { class: "mono wrap" }, finding.code), " ",
       el("span", { class: "soft wrap" }, place),
       el("p", {}, finding.message + values)),
-    el("div", { class: "links" },
-      el("a", { class: "button", href: context.address("bytes", where) }, "Bytes"),
-      el("a", { class: "button", href: context.address("map", where) }, "Map")));
+    finding.place && el("div", { class: "links" },
+      el("a", { class: "button", href: context.address("bytes", finding.place) }, "Bytes"),
+      el("a", { class: "button", href: context.address("map", finding.place) }, "Map")));
 }
 
 export async function findings(context) {
@@ -28,6 +34,7 @@ export async function findings(context) {
   if ("file" in parameters) Object.assign(asked, { file: parameters.file });
   panel.replaceChildren(empty("The store is being checked…"));
   const told = await api.ask("findings", asked, { signal });
+  context.showsCheck(told.check);
   const choose = el("select", { id: "severity", onchange: () =>
     context.go("findings", { ...parameters, severity: choose.value, start: undefined }) },
   [["all", "everything"], ["error", "errors"], ["warning", "warnings"], ["note", "notes"]].map(
@@ -38,7 +45,8 @@ export async function findings(context) {
   panel.replaceChildren(
     el("div", { class: "head" }, el("h2", {}, "Findings"),
       el("span", { class: "soft" }, `${counted(errors, "error")}, ${counted(warnings, "warning")}, ` +
-        `${counted(notes, "note")}` + (told.check.changed ? "; the store has changed since the check" : "")),
+        `${counted(notes, "note")}`),
+      staleNote(context, told.check),
       el("span", { class: "spring" }),
       el("span", { class: "pair" }, el("label", { for: "severity" }, "Show"), choose)),
     rows.length === 0
@@ -55,5 +63,5 @@ export async function findings(context) {
       BigInt(told.total) > BigInt(told.kept)
         ? el("span", { class: "soft" }, `Only the first ${grouped(told.kept)} of ${grouped(told.total)} are listed.`)
         : null));
-  roving(rows, (i) => { location.hash = rows[i].querySelector("a").hash; });
+  roving(rows, (i) => rows[i].querySelector("a")?.click());
 }

@@ -1,22 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// One job: why it failed or what it returned, its arguments, its attempts, and how to retry it.
-import { card, chip, clockText, copyButton, durationText, el, empty, grid, grouped, notice, problem, relative }
-  from "./explorer-dom.js";
+// One job, as `varve job show` describes it. The server writes its story (model/job_story.hpp), and this only draws it.
+import { card, chip, clockText, copyButton, el, grouped, notice, problem, relative, textOf, withCode } from "./explorer-dom.js";
 import { jsonView } from "./explorer-json.js";
 
-// By a job's diagnostic code, for a failure whose text the store does not have.
-export const failures = [null, "returned an error", "raised an exception", "threw a value", "the worker died",
-  "timed out", "returned an invalid result", "interrupted", "its dependency was unavailable"];
-
-export const hasFailed = (one) => one.state === "retryable" || one.state === "discarded";
-export const errorOf = (one) => one.last_error?.message || failures[one.diagnostic];
-// The log shows the attempts that a job has forfeited, by giving up or expiring, as if they had run.
-const realAttempt = (one) => one.attempt - (one.forfeited_attempts ?? 0);
-export const attemptText = (one) => `${realAttempt(one)} of ${one.retries_forever ? "infinity" : one.max_attempts}`;
-function startOf(one) {
-  if (!one.forfeited_attempts) return one.attempted_at;
-  return realAttempt(one) === 0 ? null : one.attempts?.at(-1).started_at ?? one.attempted_at;
-}
+export const jobsOf = (told) => told.jobs.jobs.map((one, i) => ({ ...one, story: told.stories[i] }));
+export const stateChips = (one) => [chip(one.state), one.story.postponed && [" ", chip("postponed")]].flat();
 export const incomplete = (told) => (told.problem ? notice(el("b", {}, "Some data could not be read. "), told.problem) : "");
 
 // What a running job last reported.
@@ -44,78 +32,44 @@ export function jobAsker({ api, signal }) {
 
 const shellWord = (text) => (/^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
-const tracebackOf = (error) => (error?.traceback
-  ? el("pre", { class: "json traceback", tabindex: 0 }, error.traceback.replaceAll("\t", "    ")) : null);
+const tracebackOf = ({ traceback }) => (traceback
+  ? el("pre", { class: "json traceback", tabindex: 0 }, traceback.replaceAll("\t", "    ")) : null);
 
-// The attempts that the store keeps next to the log, the newest first.
-function recentAttempts({ attempts }) {
-  return [...attempts].reverse().map((run) => {
-    const outcome = run.ended_at === null ? "running" : run.error.split("\n")[0] || "succeeded";
-    const title = `Attempt ${run.attempt} on ${run.worker}, ${clockText(run.started_at)} UTC: ${outcome}`;
-    return run.traceback ? el("details", {}, el("summary", { class: "wrap" }, title), tracebackOf(run)) : el("p", { class: "wrap" }, title);
-  });
+function runOf(run) {
+  const title = `Attempt ${run.attempt} at ${clockText(run.started_at)} UTC on ${run.worker}: ${run.outcome}`;
+  return run.traceback ? el("details", {}, el("summary", { class: "run wrap" }, title), tracebackOf(run))
+    : el("p", { class: "run wrap" }, title);
 }
 
-// The jobs that it waits for or that have failed, the failed ones first.
-function awaitedJobs(context, { after, always }) {
-  const states = ["missing", "discarded", "cancelled", "still_running", "retryable", "executing", "available", "scheduled"];
-  const all = states.flatMap((state) => (after[state] ?? []).map((id) => [id, state]));
-  const shown = all.slice(0, 20);
-  return card("Waits for",
-    grid(["job", "state"], shown.map(([id, state]) => [
-      state === "missing" ? el("code", {}, id) : el("a", { href: context.address("job", { id }) }, el("code", {}, id)),
-      state === "still_running" ? "ended, but its function still runs" : chip(state)])),
-    all.length > shown.length && el("p", { class: "soft" }, `And ${grouped(all.length - shown.length)} more.`),
-    always && el("p", { class: "soft" }, "It starts even if one of them has failed."));
+function partOf(context, { text, time, job: id }) {
+  if (id) return el("a", { href: context.address("job", { id }) }, el("code", {}, id));
+  if (time === undefined) return withCode(textOf(text));
+  return clockText(time) ? [`${clockText(time)} UTC (`, relative(time), ")"] : textOf(time);
 }
 
-export function jobDetails(context, one, attempts) {
+function retryCard({ store }, id) {
+  const command = `varve job retry ${shellWord(store.path.replace(/^-/, "./-"))} ${id}`;
+  return card("Retry it", el("pre", { class: "json command" }, command),
+    !store.path.startsWith("/") && el("p", { class: "soft" }, "Run it in the directory where varve serve was started."),
+    copyButton("Copy the command", () => command));
+}
+
+export function jobDetails(context, one) {
+  const { story } = one;
   const link = (name) => el("a", { href: context.address("content", { [name]: one[name] }) }, one[name]);
-  const time = (ms) => clockText(ms) && [`${clockText(ms)} UTC, `, relative(ms)];
-  const facts = [["id", el("code", {}, one.id)], ["task", link("task")], ["queue", link("queue")],
-    ["attempt", attemptText(one)], ["runs", one.runs !== realAttempt(one) && one.runs?.toString()],
-    ["progress", progressOf(one)], ["timeout", `${one.timeout_ms / 1000} s`],
-    ["added", time(one.inserted_at)], ["started", time(startOf(one))], ["ended", time(one.ended_at)],
-    ["due", time(one.eligible_at)], ["expires", time(one.expires_at ?? null)], ["lock", one.lock],
-    ["lock held by", one.lock_holder && el("a", { href: context.address("job", { id: one.lock_holder }) }, one.lock_holder)],
-  ].filter(([, value]) => value);
-  // Such a job is retried together with the one that has failed.
-  const isStopped = !one.always && one.runs === 0 && (one.after?.discarded ?? one.after?.cancelled);
-  const command = `varve job retry ${shellWord(context.store.path.replace(/^-/, "./-"))} ${one.id}`;
+  const facts = [["id", el("code", {}, one.id)], ["task", link("task")], ["queue", link("queue")], ["attempt", story.attempt],
+    ...story.facts.map(({ name, parts }) => [name, parts.flatMap((part) => partOf(context, part))]),
+    ["progress", progressOf(one)]].filter(([, value]) => value);
   return [el("div", { class: "columns" },
     el("div", {},
-      "result" in one ? card("Result", jsonView(one.result)) : null,
-      errorOf(one) ? card(hasFailed(one) || one.state === "cancelled" ? "Error" : "Error of an earlier attempt",
-        el("p", { class: "failure" }, errorOf(one)),
-        tracebackOf(one.last_error)) : null,
-      one.after ? awaitedJobs(context, one) : null,
-      card("Arguments", jsonView(one.args)), attempts, one.attempts ? card("Workers and errors", ...recentAttempts(one)) : null),
+      story.result && card("Result", jsonView(story.result)),
+      story.error && card(story.error_is_past ? "Earlier error" : "Error",
+        el("p", { class: story.error_is_past ? "failure past" : "failure" }, story.error), tracebackOf(story)),
+      card("Arguments", jsonView(story.args)),
+      story.runs.length > 0 && card("Attempts", ...story.runs.map(runOf))),
     el("div", {},
       card("Job", el("dl", { class: "facts" }, facts.flatMap(([name, value]) => [el("dt", {}, name), el("dd", {}, value)]))),
-      hasFailed(one) && !isStopped ? card("Retry it", el("pre", { class: "json command" }, command),
-        !context.store.path.startsWith("/") && el("p", { class: "soft" }, "Run it in the directory where varve serve was started."),
-        copyButton("Copy the command", () => command)) : null))];
-}
-
-// The runs whose records are still in the log.
-async function attemptsOf(context, { id, forfeited_attempts: forfeited = 0 }) {
-  const runs = [];
-  for (let told = { more: true }; told.more;) {
-    told = await context.api.ask("records", { "f.job": id, after: told.last_seq, limit: 500 }, { signal: context.signal });
-    for (const { record: { type, event } } of told.rows) {
-      const kind = event?.kind ?? type, run = runs.at(-1);
-      if (kind === "inserted") runs.length = 0; // an expired job had the same id
-      if (kind === "started") runs.push({ number: event.attempt, at: Number(event.at) });
-      if (["finished", "succeeded", "cancelled"].includes(kind) && run && !run.outcome) {
-        run.took = `${(event.at - run.at) / 1000} s`;
-        run.outcome = kind === "cancelled" ? kind : failures[event.diagnostic?.code] ?? "succeeded";
-      }
-    }
-  }
-  runs.length = Math.max(runs.length - forfeited, 0);
-  return runs.length === 0 ? el("p", { class: "soft" }, "A compaction has removed their records.")
-    : grid(["attempt", "started (UTC)", "took", "outcome"], runs.reverse().map((run) =>
-      [String(run.number), clockText(run.at), run.took ?? durationText(Date.now() - run.at), run.outcome ?? "running"]));
+      story.needs_retry && retryCard(context, one.id)))];
 }
 
 export async function job(context) {
@@ -125,23 +79,22 @@ export async function job(context) {
   let shown;
   const update = async () => {
     const told = await ask({ id });
-    const [one] = told.jobs.jobs;
-    if (!id || !one) {
-      if (!shown) panel.replaceChildren(incomplete(told));
-      throw { title: "Job not found. ", message: "Finished jobs are removed after the queue's retention." };
-    }
+    const [one] = id ? jobsOf(told) : [];
     context.dated(told);
     // Drawing again takes away the selection, so only a change does that.
-    if (shown === JSON.stringify(one)) return;
-    shown = JSON.stringify(one);
-    const attempts = empty("Reading the log…");
-    const hasRun = startOf(one) !== null || (one.runs ?? errorOf(one));
+    const state = JSON.stringify([one, told.problem]);
+    if (shown === state) return;
+    shown = state;
+    const all = el("a", { href: context.address("content") }, "All jobs");
+    if (!one) {
+      panel.replaceChildren(incomplete(told), el("div", { class: "head" }, all), problem({ title: "Job not found. ",
+        message: `The store has no job ${id ?? "without an id"}. Jobs that have ended are removed after the queue's retention.` }));
+      return;
+    }
     panel.replaceChildren(incomplete(told),
-      el("div", { class: "head" }, el("a", { href: context.address("content") }, "All jobs"),
-        el("h2", { class: "wrap" }, one.task), chip(one.state), el("span", { class: "spring" }),
+      el("div", { class: "head" }, all, el("h2", { class: "wrap" }, one.task), stateChips(one), el("span", { class: "spring" }),
         el("a", { class: "button", href: context.address("records", { "f.job": id }) }, "Log records")),
-      ...jobDetails(context, one, hasRun ? card("Attempts", attempts) : null));
-    if (hasRun) attempts.replaceWith(await attemptsOf(context, one).catch(problem));
+      ...jobDetails(context, one));
   };
   await update();
   context.follow(update);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A document with colours. Numbers of 64 bits come as text and are shown as they are.
 import { el, grouped, visible } from "./explorer-dom.js";
+import { indented } from "./explorer-parse.js";
 
 const mostColoured = 300_000;
 const mostShown = 2_000_000;
@@ -8,8 +9,8 @@ const mostShown = 2_000_000;
 // Pieces of an indented document: names, texts, numbers, words.
 const piece = /("(?:[^"\\]|\\.)*")(\s*:)?|(-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)|\b(true|false|null)\b/g;
 
-export function jsonView(value) {
-  const text = visible(JSON.stringify(value, null, 2));
+export function jsonView(source) {
+  const text = visible(indented(source));
   const view = el("pre", { class: "json", tabindex: 0, "aria-label": "The record as JSON" });
   if (text.length > mostColoured) {
     view.textContent = text.slice(0, mostShown);

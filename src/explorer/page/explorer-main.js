@@ -2,16 +2,17 @@
 // The frame of the page: which store, which view, the theme and the keys. The address says it all:
 // #/STORE/VIEW?parameters
 import { apiOf, ask } from "./explorer-api.js";
-import { byId, durationText, el, empty, problem, say } from "./explorer-dom.js";
+import { byId, durationText, el, empty, problem, say, tick } from "./explorer-dom.js";
 import { archive } from "./explorer-archive.js";
 import { bytes } from "./explorer-bytes.js";
+import { documentTree } from "./explorer-document.js";
 import { findings } from "./explorer-findings.js";
 import { job } from "./explorer-job.js";
+import { newestRecords } from "./explorer-log.js";
 import { map } from "./explorer-map.js";
 import { overview } from "./explorer-overview.js";
 import { queue } from "./explorer-queue.js";
 import { record, records } from "./explorer-records.js";
-import { documentTree, newestRecords } from "./explorer-values.js";
 
 const contents = { jss: ["Archive", archive], tay: ["Jobs", queue], kladde: ["Document", documentTree],
   arena: ["Log", newestRecords] };
@@ -23,7 +24,7 @@ const tabOf = (view) => ({ record: "records", job: "content" })[view] ?? view;
 
 let stores = [];
 let leave = null;      // of the view that is shown
-let current = null;    // { store, view, parameters, opening, asOf }
+let current = null;    // { store, view, parameters, opening, asOf, outcome, steps }; null if the address has no view
 let watching = null;
 const visits = new Map(); // what the views of the latest history entries have kept
 const maxVisits = 8;
@@ -38,15 +39,40 @@ export function addressOf(store, view, parameters = {}) {
   return `#/${encodeURIComponent(store)}/${view}${query.size ? `?${query}` : ""}`;
 }
 
+// Throws { title, message } if the address names nothing.
 function route() {
-  const [path, query] = location.hash.slice(1).split("?");
-  const [, id, view] = path.split("/").map(decodeURIComponent);
-  const store = stores.find((s) => s.id === id) || stores[0];
+  const [, path, query] = /^#?([^?]*)\??(.*)$/s.exec(location.hash);
+  const [, id, view] = path.split("/").map((part) => {
+    try {
+      return decodeURIComponent(part);
+    } catch {
+      throw { title: "This link is not valid. ", message: `${part} has a stray %. It may have been cut or mistyped.` };
+    }
+  });
+  const store = id ? stores.find((s) => s.id === id) : stores[0];
+  if (!store) throw { title: "Unknown store. ", message: id ? `This server has no store ${id}.` : "The server was started without a store." };
+  if (view && !Object.hasOwn(views, view)) throw { title: "This link is not valid. ", message: `The explorer has no view ${view}.` };
   const parameters = {};
-  for (const [name, value] of new URLSearchParams(query || "")) {
-    parameters[name] = name in parameters ? [parameters[name], value].flat() : value;
+  for (const [name, value] of new URLSearchParams(query)) {
+    parameters[name] = Object.hasOwn(parameters, name) ? [parameters[name], value].flat() : value;
   }
-  return { store, view: Object.hasOwn(views, view) ? view : "content", parameters, opening: !view };
+  return { store, view: view || "content", parameters, opening: !view };
+}
+
+// Leaves nothing of the last store on the page, which could be taken for the one that the link means.
+function showDeadEnd(error) {
+  current = null;
+  leave?.abort();
+  clearTimeout(watching);
+  for (const id of ["tabs", "title", "format", "verdict"]) byId(id).replaceChildren();
+  byId("damage").hidden = byId("refresh").hidden = true;
+  byId("store").value = "";
+  document.title = "Varve explorer";
+  const panel = byId("panel");
+  panel.replaceChildren(problem(error),
+    el("ul", {}, stores.map((store) => el("li", {}, el("a", { href: addressOf(store.id, "") }, store.path)))));
+  panel.dataset.address = location.hash;
+  panel.removeAttribute("aria-busy");
 }
 
 function openTab(index) {
@@ -100,6 +126,7 @@ export function showCheck(check) {
 }
 
 function showAge() {
+  if (!current) return;
   byId("refresh").hidden = !current.asOf;
   const age = Date.now() - current.asOf;
   byId("refresh").textContent = `↻ Read ${age < 2000 ? "just now" : `${durationText(age)} ago`}`;
@@ -120,23 +147,33 @@ async function watch() {
   let running = false;
   try {
     const told = await ask(`api/${encodeURIComponent(store.id)}/status`);
-    if (store !== current.store) return;
+    if (store !== current?.store) return;
+    // What the view shows of an earlier check is no longer true, as after a repair.
+    if (current.outcome && told.check.outcome !== current.outcome) return show();
     running = told.check.running;
     showCheck(told.check);
     document.dispatchEvent(new CustomEvent("store-told", { detail: told }));
   } catch {
     // The view that is shown says what is wrong.
   }
-  if (store !== current.store) return;
+  if (store !== current?.store) return;
   clearTimeout(watching);
   watching = setTimeout(watch, running ? 300 : 4000);
 }
 
+// How many entries of the history lie between this one and the explorer's last other view; 0 if there is none.
+function stepsToOtherView(next) {
+  if (history.state?.steps !== undefined) return history.state.steps;
+  if (current?.store !== next.store) return 0;
+  if (current.view !== next.view) return 1;
+  return current.steps && current.steps + 1;
+}
+
 // What the view of this history entry has kept, if Back or Forward leads to it.
-function visit(returning) {
+function visit(returning, steps) {
   if (!returning || !visits.has(history.state?.visit)) {
     visits.delete(history.state?.visit);
-    history.replaceState({ visit: Math.random() }, "");
+    history.replaceState({ visit: Math.random(), steps }, "");
     visits.set(history.state.visit, {});
     if (visits.size > maxVisits) visits.delete(visits.keys().next().value);
   }
@@ -144,15 +181,18 @@ function visit(returning) {
 }
 
 function show(event) {
-  const next = route();
-  const panel = byId("panel");
-  if (!next.store) {
-    panel.replaceChildren(empty("The server was started without a store."));
+  let next;
+  try {
+    next = route();
+  } catch (error) {
+    showDeadEnd(error);
     return;
   }
+  const panel = byId("panel");
   const sameStore = current?.store === next.store;
   if (current) current.kept.scrolled = scrollY;
-  const kept = next.kept = visit(event?.type === "hashchange");
+  next.steps = stepsToOtherView(next);
+  const kept = next.kept = visit(event?.type === "hashchange", next.steps);
   current = next;
   leave?.abort();
   leave = new AbortController();
@@ -172,6 +212,13 @@ function show(event) {
       if (location.hash === context.address(view, p)) show();
       else location.hash = context.address(view, p);
     },
+    // To the view that led here, or else to this address. It never leaves the explorer.
+    back: (address) => {
+      if (next.steps) history.go(-next.steps);
+      else location.hash = address;
+    },
+    // The view is drawn again when a later check has another outcome.
+    showsCheck: (check) => { next.outcome = check.outcome; },
     kept, scrollBack: () => scrollTo(0, kept.scrolled ?? 0),
     dated: (told) => { next.asOf = told.asOf; showAge(); },
     follow: (update) => follow(update, context.signal),
@@ -266,15 +313,17 @@ async function main() {
   picker.hidden = stores.length < 2;
   byId("title").classList.toggle("hidden", stores.length > 1);
   picker.addEventListener("change", () => {
-    location.hash = addressOf(picker.value, tabOf(current.view).replace("content", ""));
+    location.hash = addressOf(picker.value, tabOf(current?.view ?? "").replace("content", ""));
   });
   show();
-  if (!current) return;
   byId("refresh").addEventListener("click", show);
-  setInterval(showAge, 1000);
+  setInterval(() => {
+    showAge();
+    tick();
+  }, 1000);
   // A late verdict does not take the content away from somebody who is using it.
   for (const type of ["keydown", "pointerdown", "wheel"]) {
-    document.addEventListener(type, () => { current.opening = false; });
+    document.addEventListener(type, () => { if (current) current.opening = false; });
   }
 }
 main();

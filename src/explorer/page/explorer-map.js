@@ -2,7 +2,7 @@
 // The picture: all files to scale, then one of them with zoom. The server joins what is too narrow
 // to be told apart, so a picture costs the same whatever the store's size.
 import { bytesText, chip, counted, el, empty, fileText, grouped, roving } from "./explorer-dom.js";
-import { findingRow } from "./explorer-findings.js";
+import { findingRow, staleNote } from "./explorer-findings.js";
 
 const states = { holds: "verified", plain: "unchecked", noticed: "warning", hurt: "damaged" };
 const hues = 7;
@@ -79,6 +79,7 @@ export async function map(context) {
   if ("file" in parameters) return zoomed(context);
   const start = Number(parameters.files_from || 0);
   const told = await api.ask("map", { files_from: start || undefined }, { signal });
+  context.showsCheck(told.check);
   const files = told.files.map((f) => ({ ...f, stretches: f.stretches.map(stretchOf) }));
   if (files.length === 0) {
     panel.replaceChildren(empty("The store has no data to draw."));
@@ -96,8 +97,8 @@ export async function map(context) {
     el("canvas", { "aria-hidden": "true" })));
   panel.replaceChildren(
     el("div", { class: "head" }, el("h2", {}, "Map"),
-      el("span", { class: "soft" }, `${counted(told.file_count, "file")}, each to scale. Open one to zoom.` +
-        (told.check.changed ? " The store has changed since it was drawn." : ""))),
+      el("span", { class: "soft" }, `${counted(told.file_count, "file")}, each to scale. Open one to zoom.`),
+      staleNote(context, told.check)),
     legend(told.kinds, seen), el("div", {}, rows),
     Number(told.file_count) > files.length ? el("div", { class: "pager" },
       el("button", { "data-key": "p", disabled: start === 0,
@@ -146,7 +147,7 @@ class Zoom {
         told.file_is_only ? null : el("a", { href: this.context.address("map") }, "All files"),
         el("h2", { class: "wrap" }, fileText(this.name, this.context.store)),
         el("span", { class: "soft" }, `${bytesText(this.bytes)}, ${counted(told.file.units, "unit")}`),
-        el("span", { class: "spring" }),
+        staleNote(this.context, told.check), el("span", { class: "spring" }),
         button("−", "Zoom out", () => this.zoom(2)), button("+", "Zoom in", () => this.zoom(0.5)),
         button("All", "The whole file", () => this.window(0, this.bytes))),
       this.canvas, el("div", { class: "axis" }, this.left, this.middle, this.right),
@@ -348,13 +349,23 @@ class Zoom {
 async function zoomed(context) {
   const { panel, api, signal, parameters } = context;
   const file = parameters.file;
-  const told = await api.ask("map", { file, units: Math.max(50, Math.min(4000, panel.clientWidth)) }, { signal });
+  const told = await api.ask("map", { file, units: Math.max(50, Math.min(4000, panel.clientWidth)) }, { signal })
+    .catch((error) => {
+      if (error.status !== 400) throw error;
+    });
+  if (!told) {
+    panel.replaceChildren(el("p", { class: "empty" }, `The map has no file ${file}. `,
+      el("a", { href: context.address("map") }, "All files")));
+    return;
+  }
+  context.showsCheck(told.check);
   told.file_is_only = file === "";
   const zoom = new Zoom(context, told);
   const from = Number(parameters.from), to = Number(parameters.to);
-  if (to > from) zoom.window(from, to);
+  // A repair may have shortened the file.
+  if (to > from && from < zoom.bytes) zoom.window(from, to);
   else zoom.paint();
-  if (parameters.offset !== undefined) {
+  if (Number(parameters.offset) < zoom.bytes) {
     const place = Number(parameters.offset);
     const precise = await api.ask("map", { file, from: place, to: place + 1, units: 1 }, { signal });
     const stretch = precise.stretches.map(stretchOf)[0];

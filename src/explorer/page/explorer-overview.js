@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The store on one screen: whether it is whole, how large, what is in it.
-import { bytesText, counted, el, grouped, problem, timeText } from "./explorer-dom.js";
+import { bytesText, counted, el, grouped, problem, timeText, withCode } from "./explorer-dom.js";
 import { findingRow } from "./explorer-findings.js";
 
 // Counting the records of a store can mean reading all of it.
@@ -44,7 +44,7 @@ function verdictCard(context, check) {
         (report.unknown.records === "0" ? "" : `, ${grouped(report.unknown.records)} unknown`) +
         `; ${Number(report.elapsed_s).toFixed(2)} s.`),
       check.advice ? el("span", { class: "advice" }, "What to do: ",
-        check.advice.split("`").map((part, at) => (at % 2 ? el("code", {}, part) : part)), ".") : null),
+        withCode(check.advice), ".") : null),
     again);
 }
 
@@ -185,14 +185,13 @@ export async function overview(context) {
   const info = told.store.info;
   const verdict = el("div");
   const found = el("div");
-  let drawn = "";
+  let isListed = false;
   const check = (state) => {
     verdict.replaceChildren(verdictCard(context, state));
-    const mark = state.report ? `${state.report.elapsed_s}` : "";
-    if (mark !== drawn && mark) {
-      drawn = mark;
-      firstFindings(context, state).then((list) => found.replaceChildren(list || "")).catch(() => {});
-    }
+    if (isListed || !state.report) return;
+    isListed = true;
+    context.showsCheck(state);
+    firstFindings(context, state).then((list) => found.replaceChildren(list || "")).catch(() => { isListed = false; });
   };
   check(told.check);
   panel.replaceChildren(verdict);

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A queue at a glance, and its newest jobs. With a filter, only the jobs.
 import { chart } from "./explorer-chart.js";
-import { card, chip, clockText, counted, durationText, el, empty, filterForm, grid, grouped, relative, textField }
+import { card, chip, clockText, counted, el, elapsed, empty, filterForm, grid, grouped, relative, textField }
   from "./explorer-dom.js";
-import { attemptText, errorOf, failures, hasFailed, incomplete, jobAsker, progressOf } from "./explorer-job.js";
+import { incomplete, jobAsker, jobsOf, progressOf, stateChips } from "./explorer-job.js";
 import { unserved, workers } from "./explorer-workers.js";
 
 const states = ["scheduled", "available", "executing", "retryable", "discarded", "completed", "cancelled"];
 
-const waited = (since) => (clockText(since) && since <= Date.now() ? durationText(Date.now() - since) : "");
+const waited = (since) => (clockText(since) && since <= Date.now() ? elapsed(since) : "");
 const count = (context, n, filter) => (n === 0 ? "" : el("a", { href: context.address("content", filter) }, grouped(n)));
 
 function tiles(context, { counts, waiting_since: since }) {
@@ -35,9 +35,9 @@ function errors(context, tasks) {
         href: context.address("content", { task: task.name, state }) }, `${grouped(task.counts[state])} ${state}`)),
       el("span", { class: "spring" }), relative(task.at)),
     el("a", { class: "clamp", href: context.address("job", { id: task.id }) },
-      task.message || failures[task.diagnostic] || "failed")));
+      task.message || "failed")));
   return card("Errors by task", rows.length ? el("div", { class: "error-groups" }, rows)
-    : empty("No job is retryable or discarded."));
+    : empty("No job has failed."));
 }
 
 const queues = (context, list) => grid(["queue", ...states, "oldest waiting"],
@@ -57,20 +57,21 @@ function dashboard(context, { summary, schedules: stored }) {
   return [el("div", { class: "columns even" }, outcomes(summary), errors(context, summary.failures)),
     ...section("Queues", summary.queues, queues),
     summary.cut ? el("p", { class: "soft" }, "Only the 100 largest queues and groups of errors are shown.") : "",
-    ...workers(summary),
+    ...workers(context, summary),
     ...section("Schedules", active, schedules)];
 }
 
-function jobList(context, { jobs, matches, next }) {
+function jobList(context, told) {
   const { parameters } = context;
-  if (jobs.length === 0) return [empty("No jobs match.")];
+  const { matches, next } = told.jobs, jobs = jobsOf(told);
+  if (jobs.length === 0 && !next) return [empty("No jobs match.")];
   const turn = (label, key, after, disabled) =>
     el("button", { "data-key": key, disabled, onclick: () => context.go("content", { ...parameters, after }) }, label);
   return [grid(["task", "state", "queue", "attempt", "added", "arguments"], jobs.map((one) => [
-    el("a", { href: context.address("job", { id: one.id }) }, one.task), chip(one.state), one.queue,
-    attemptText(one), relative(one.inserted_at),
-    [el("code", { class: "clamp" }, JSON.stringify(one.args).slice(0, 400)), progressOf(one),
-      (hasFailed(one) || one.state === "cancelled") && el("span", { class: "failure clamp" }, errorOf(one))]]), "jobs"),
+    el("a", { href: context.address("job", { id: one.id }) }, one.task), stateChips(one), one.queue,
+    one.story.attempt, relative(one.inserted_at),
+    [el("code", { class: "clamp" }, one.story.args.slice(0, 400)), progressOf(one),
+      !one.story.error_is_past && el("span", { class: "failure clamp" }, one.story.error)]]), "jobs"),
   el("div", { class: "pager" }, turn("Newest", "p", undefined, !parameters.after), turn("Older", "n", next, !next),
     el("span", { class: "soft" }, next && !parameters.q ? counted(matches - jobs.length, "older job") : ""))];
 }
@@ -97,10 +98,10 @@ export async function queue(context) {
     context.dated(told);
     const scrolled = top.querySelector(".error-groups")?.scrollTop;
     top.replaceChildren(incomplete(told),
-      told.served || parameters.q ? "" : el("p", { class: "soft" }, "No job server answers, so this was read from the log."),
+      told.served ? "" : el("p", { class: "soft" }, "No job server answers, so this was read from the log."),
       unserved(context, told.summary), tiles(context, told.summary), ...(Object.keys(parameters).length ? [] : dashboard(context, told)));
     top.querySelector(".error-groups")?.scrollTo(0, scrolled);
-    list.replaceChildren(...jobList(context, told.jobs));
+    list.replaceChildren(...jobList(context, told));
   };
   panel.replaceChildren(empty("Reading…"));
   await update().finally(() => signal.aborted || panel.replaceChildren());

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Records as a table, with the filters that the format has, and one record in full.
-import { card, chip, copyButton, counted, el, empty, grouped, notice, problem, roving, textField as text, timeText }
+import { card, chip, copyButton, counted, doubts, el, empty, grouped, notice, problem, roving, textField as text, timeText }
   from "./explorer-dom.js";
-import { failures, jobDetails } from "./explorer-job.js";
+import { fateOf } from "./explorer-fate.js";
+import { jobDetails, jobsOf } from "./explorer-job.js";
 import { jsonView } from "./explorer-json.js";
+import { indented, sourceOf } from "./explorer-parse.js";
 
 const most = 100;
 const screenful = 25;
@@ -24,12 +26,13 @@ export function plainPayload(payload) {
   return { hex: Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ") };
 }
 
+const uriOf = ({ did, collection, rkey }) => did && collection && rkey && `at://${did}/${collection}/${rkey}`;
+
 // What `get` takes for a row, or null where the row has no key of its own.
 function keyOf(row, face, bySeq) {
   if (face === "log" && "number" in row) return logKey(row);
   if (face === "log") return (bySeq ? row.seq : row.frame) ?? null;
-  if (row.did && row.collection && row.rkey) return `at://${row.did}/${row.collection}/${row.rkey}`;
-  return row.job_id ?? row.id ?? null;
+  return uriOf(row) || (row.job_id ?? row.id ?? null);
 }
 
 const plain = (value) => (value === null ? "" : typeof value === "object"
@@ -49,7 +52,7 @@ function cellOf(name, value, type) {
     return el("td", {}, el("div", { class: "cell word", title: value }, value === "0" ? "" : timeText(us)));
   }
   if (typeof value === "object") {
-    const text = name === "at" ? plain(value) : JSON.stringify(value).slice(0, 400);
+    const text = name === "at" ? plain(value) : sourceOf(value).slice(0, 400);
     return el("td", {}, el("div", { class: name === "at" ? "cell" : "cell long mono" }, text));
   }
   const text = String(value);
@@ -65,7 +68,7 @@ function jobFirst(row) {
   if (!("worker_key" in row.record)) return row;
   const { worker_key: task, state, args = null, ...rest } = row.record;
   const time = `${rest.completed_at ?? rest.attempted_at ?? rest.inserted_at}000`;
-  const error = row.error ?? failures[rest.diagnostic_code] ?? null;
+  const error = row.error ?? null;
   return { ...row, record: { task, state, time, error, args, ...rest } };
 }
 
@@ -182,14 +185,6 @@ function pager(context, told, bySeq) {
   return el("div", { class: "pager" }, turn, el("span", { class: "soft" }, shown));
 }
 
-export function gaps(context, told) {
-  if (told.verdict === "clean") return "";
-  const text = told.findings.filter((f) => f.severity === "error").slice(0, 3).map((f) => f.message).join(" ");
-  return el("div", { class: "problem mild" }, el("p", {}, el("b", {}, "Some data could not be read. "),
-    "Records that cannot be verified are omitted: ", text, " ",
-    el("a", { href: context.address("findings") }, "All findings")));
-}
-
 const faces = (context, face) => el("div", { class: "segmented", role: "group", "aria-label": "Record view" },
   [["log", "Log"], ["state", "State"]].map(([name, title]) => el("a", { "aria-current": String(face === name),
     href: context.address("records", { face: name === "log" ? undefined : name }) }, title)));
@@ -205,29 +200,30 @@ function pageOf(context, told, info, face) {
   };
   const columns = info.columns ? info.columns[face] : [];
   const warnings = told.warnings.map((warning) => notice(warning));
-  return [...warnings, gaps(context, told), told.rows.length === 0
+  return [...warnings, doubts(context, told), told.rows.length === 0
     ? empty(Number(told.start) || parameters.after ? "There are no more records." : "No records match.")
     : table(told, columns, open), pager(context, told, bySeq)];
 }
 
-// Whether the store is a program's own log, whose user knows records by their numbers.
+// Whether the store is a program's own log. Its user knows records by their numbers, and it has no state.
 async function isBareLog({ api, signal, store }) {
   return store.format === "arena" && (await api.ask("overview", {}, { signal })).store.info?.detail.store === null;
 }
 
 export async function records(context) {
   const { panel, api, signal, parameters } = context;
-  const face = parameters.face === "state" ? "state" : "log";
+  const isBare = await isBareLog(context);
+  const face = parameters.face === "state" && !isBare ? "state" : "log";
   // Where rows lie far apart the first ones are shown while the others are looked for.
   const backwards = parameters.before !== undefined;
-  const query = { ...asked(parameters), numbers: face === "log" && await isBareLog(context) ? 1 : undefined };
+  const query = { ...asked(parameters), face, numbers: isBare ? 1 : undefined };
   const first = api.ask("records", { ...query, limit: most, soon: backwards ? undefined : 45 }, { signal });
   first.catch(() => {}); // it is told below
   const { store: info } = await api.ask("overview", {}, { signal });
   const bySeq = face === "log" && info.has_seq;
   const list = el("div", {}, empty(face === "state"
     ? "Replaying the log; this can take a while for a large store…" : "Reading…"));
-  panel.replaceChildren(el("div", { class: "head" }, el("h2", {}, "Records"), faces(context, face),
+  panel.replaceChildren(el("div", { class: "head" }, el("h2", {}, "Records"), !isBare && faces(context, face),
     el("span", { class: "soft" }, face === "log" ? "all records, in order" : "the result of replaying the log")),
   formOf(context, info, face), list);
   const show = (told) => list.replaceChildren(...pageOf(context, told, info, face));
@@ -279,7 +275,7 @@ async function fetchRecord(context) {
     const isJob = context.store.format === "tay" && parameters.key.length === 32;
     const told = await api.ask("record", { key: parameters.key, typed: isJob ? 1 : undefined }, { signal });
     context.dated(told);
-    return { document: told.document, job: told.queue?.jobs.jobs[0], findings: told.findings };
+    return { document: told.document, job: told.queue && jobsOf(told.queue)[0], findings: told.findings };
   }
   const told = await api.ask("records", { ...asked(parameters), limit: 1 }, { signal });
   if (told.rows.length === 0) throw { title: "Record not found. ", message: "The position is past the end of the list." };
@@ -304,13 +300,15 @@ function neighbours(context, info, found) {
 
 export async function record(context) {
   const { panel, api, signal, parameters } = context;
-  const back = { ...parameters, key: undefined, start: undefined };
+  const list = context.address("records", { ...parameters, key: undefined, start: undefined });
   const { store: info } = await api.ask("overview", {}, { signal });
-  const head = el("div", { class: "head" }, el("a", { href: context.address("records", back),
-    onclick: (event) => { if (history.length > 1) { event.preventDefault(); history.back(); } } }, "Back to the list"),
-  el("h2", { class: "wrap" }, "Record ", el("span", { class: "mono" }, parameters.key?.replace(numberKey, "") ?? "")));
-  document.addEventListener("step-up", () => (history.length > 1 ? history.back() : context.go("records", back)),
-    { signal });
+  const back = (event) => {
+    event.preventDefault();
+    context.back(list);
+  };
+  const head = el("div", { class: "head" }, el("a", { href: list, onclick: back }, "Back to the list"),
+    el("h2", { class: "wrap" }, "Record ", el("span", { class: "mono" }, parameters.key?.replace(numberKey, "") ?? "")));
+  document.addEventListener("step-up", back, { signal });
   panel.replaceChildren(head, empty("Reading…"));
   let found;
   try {
@@ -319,18 +317,24 @@ export async function record(context) {
     if (!signal.aborted) panel.replaceChildren(head, problem(error));
     return;
   }
-  const bytes = el("span");
+  const bytes = el("span"), fate = el("div");
   const { text: content } = context.store.format === "arena" ? plainPayload(found.document.payload) : {};
   head.append(el("span", { class: "spring" }), ...neighbours(context, info, found), bytes,
-    copyButton("Copy JSON", () => JSON.stringify(found.document, null, 2)));
-  panel.replaceChildren(head,
+    copyButton("Copy JSON", () => indented(sourceOf(found.document))));
+  panel.replaceChildren(head, fate,
     found.findings.some((f) => f.severity === "error") ? el("div", { class: "problem mild" }, el("p", {},
       chip("damaged"), " ", found.findings[0].message)) : "",
     found.cut ? el("p", { class: "soft" }, `The record is ${counted(found.cut, "byte")} as JSON, so its payload ` +
       "is omitted here. Use varve get to print it.") : "",
     ...(found.job ? jobDetails(context, found.job) : []),
-    content ? card("Text", el("div", { class: "payload mono" }, content)) : "", jsonView(found.document));
+    content ? card("Text", el("div", { class: "payload mono" }, content)) : "", jsonView(sourceOf(found.document)));
   placeOf(context, info, found.document.at).then((place) => {
     if (place) bytes.append(el("a", { class: "button", href: context.address("bytes", place) }, "Bytes"));
   }).catch(() => {});
+  const { kind, seq, uri = uriOf(found.document) } = found.document;
+  if (context.store.format !== "jss" || !uri || kind === "delete") return;
+  // Without an index this can take a scan of the archive.
+  fate.append(el("p", { class: "soft" }, "Checking whether this record is still live…"));
+  const told = await fateOf(context, uri, "This record", seq).catch((error) => ({ news: [problem(error)], doubts: "" }));
+  fate.replaceChildren(...told.news, told.doubts);
 }

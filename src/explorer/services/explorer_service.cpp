@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The explorer among the services.
 #include "explorer/explorer.hpp"
+#include "explorer/explorer_answer.hpp"
 #include "explorer/services/context.hpp"
+#include "explorer/services/explorer_guard.hpp"
+#include "http/answers.hpp"
 #include "varve/store.hpp"
 
 namespace varve::serve {
@@ -21,7 +24,14 @@ Result<void> install_explorer(ServeContext& context) {
   }
   const auto explorer = std::make_shared<Explorer>(context.files, stores);
   context.kept.push_back(explorer);
-  const HttpHandler handle = [explorer = explorer.get()](const HttpRequest& request) {
+  const HttpHandler handle = [explorer = explorer.get(), &server = context.server,
+                              served = context.stores](const HttpRequest& request) {
+    if (const auto refusal = server.is_private() ? explorer_refusal(request, served) : std::nullopt) {
+      if (request.path.starts_with("/api/")) {
+        return refused_answer(403, "forbidden", *refusal);
+      }
+      return text_answer("varve: " + *refusal + '\n', "text/plain; charset=utf-8", 403);
+    }
     return explorer->handle(request);
   };
   context.server.add("*", "/", handle);

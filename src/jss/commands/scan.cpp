@@ -16,10 +16,8 @@
 #include "jss/read/lookup.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/state/active_accounts.hpp"
-#include "jss/write/record_note.hpp"
+#include "jss/state/dropped_removals.hpp"
 #include "model/cursor.hpp"
-#include "model/lost_records.hpp"
-#include "model/make_finding.hpp"
 #include "model/resumable_sink.hpp"
 
 namespace varve::jss {
@@ -99,31 +97,14 @@ class BookmarkingSource final : public SegmentSource {
   SegmentSource& segments_;
 };
 
-// A note that cannot be read says nothing; `verify` reports it.
 void warn_if_removals_are_dropped(const Archive& archive, const ScanRequest& request,
                                   FindingSink& findings) {
   if (archive.directory() == nullptr || !archive.prefix().empty()) {
     return;
   }
-  const RecordNote note = read_record_note(*archive.directory()).value_or(RecordNote());
-  const auto kinds = RowFilter::compile({note.kinds.begin(), note.kinds.end()}, {}, {});
-  const auto keeps = [&](Kind kind) { return kinds->wants_kind(static_cast<std::uint8_t>(kind)); };
-  if (!kinds || !keeps(Kind::create)) {
-    return;
-  }
-  const char* message = nullptr;
-  if (request.face == Face::state && !keeps(Kind::remove)) {
-    message = "the recorder's filter drops deletes, so deleted records would appear as live";
-  } else if (hides_accounts(request) && !keeps(Kind::account)) {
-    message =
-        "the recorder's filter drops account events, so the records of deleted and hidden accounts "
-        "would appear as live";
-  } else {
-    return;
-  }
-  Finding finding = model::warning_finding(model::k_no_deletions_kind, "", message);
-  finding.kind = model::k_no_deletions_kind;
-  findings.add(std::move(finding));
+  warn_of_dropped_removals(
+      *archive.directory(),
+      {.deletes = request.face == Face::state, .accounts = hides_accounts(request)}, findings);
 }
 
 }  // namespace

@@ -10,12 +10,12 @@
 #include "encoders/report_json.hpp"
 #include "engine/fill/fill.hpp"
 #include "io/join.hpp"
-#include "model/beyond_salvage.hpp"
 #include "model/descriptor.hpp"
 #include "model/newer_data.hpp"
 #include "model/repair_advice.hpp"
 #include "remote/common/address.hpp"
 #include "store/damage_advice.hpp"
+#include "store/next_step.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
 
@@ -149,11 +149,6 @@ bool has_finding(const FindingList& findings, std::string_view code) {
   return std::ranges::count(findings.findings(), code, &Finding::code) != 0;
 }
 
-bool is_broken(const VerifyReport& report, const FindingList& findings) {
-  return report.verdict == Verdict::torn || report.verdict == Verdict::damaged ||
-         std::ranges::any_of(findings.findings(), model::hides_records);
-}
-
 std::string advice_lines(const Session& session, std::string_view advice) {
   return "  " + terminal::wrap_words(advice, session.width(), 2) + '\n';
 }
@@ -218,17 +213,15 @@ std::string repair_section(const Session& session, const VerifyReport& report,
 // The repair, and the commands that only read, for those who want to see for themselves.
 std::string next_steps(const Session& session, const Format& format, const VerifyReport& report,
                        const FindingList& findings) {
-  const bool has_newer_data = std::ranges::any_of(findings.findings(), &Finding::is_newer);
-  // A queue's repair removes an unfinished write without reading the rest.
-  if (has_newer_data && report.verdict == Verdict::torn &&
-      format.descriptor().job_queue != nullptr) {
+  const store::NextStep step = store::next_step(format, report.verdict, findings);
+  if (step == store::NextStep::repair_and_upgrade) {
     return repair_section(session, report, findings) +
            advice_lines(session,
                         base::format("The repair keeps the part that a later release has written. "
                                      "To read that part or run the queue, {}.",
                                      model::k_newer_data_advice));
   }
-  if (has_newer_data) {
+  if (step == store::NextStep::upgrade) {
     return session.style().bold("next") + '\n' +
            advice_lines(session,
                         base::format("A later release has written a part of this store, which is "
@@ -236,7 +229,7 @@ std::string next_steps(const Session& session, const Format& format, const Verif
                                      model::k_newer_data_advice));
   }
   const std::string repair =
-      is_broken(report, findings) ? repair_section(session, report, findings) : "";
+      step == store::NextStep::repair ? repair_section(session, report, findings) : "";
   std::string advice =
       has_finding(findings, "recovery-refused") ? "" : printable(format.advice(report.verdict));
   std::vector<Step> steps;

@@ -1,56 +1,16 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The content of the embedded stores: a document as a tree, and the newest records of a log.
-import { bytesText, card, copyButton, counted, el, empty, filterForm, grid, notice, textField } from "./explorer-dom.js";
-import { gaps, logKey, plainPayload, records } from "./explorer-records.js";
+// The newest records of a log, and its consumers.
+import { bytesText, card, doubts, el, empty, filterForm, grid, textField } from "./explorer-dom.js";
+import { sourceOf } from "./explorer-parse.js";
+import { logKey, plainPayload } from "./explorer-records.js";
 
 const pageSize = 100;
-const maxOpenEntries = 12;
-
-// Children are drawn when their parent is opened, a page at a time.
-function node(name, value, depth) {
-  const label = el("span", { class: "j-key" }, name || '""');
-  const entries = typeof value === "object" && value && !JSON.isRawJSON?.(value) ? Object.entries(value) : [];
-  if (entries.length === 0) {
-    return el("div", { class: "leaf" }, label, ": ",
-      el("span", { class: typeof value === "string" ? "j-string" : "j-number" }, JSON.stringify(value)));
-  }
-  const more = el("button", { type: "button" }, "Show more");
-  const branch = el("details", { open: depth === 0 || (depth < 3 && entries.length <= maxOpenEntries) },
-    el("summary", {}, label, el("span", { class: "soft" }, ` ${counted(entries.length, Array.isArray(value) ? "item" : "key")}`)),
-    more);
-  const extend = () => {
-    more.before(...entries.splice(0, pageSize).map(([key, inner]) => node(key, inner, depth + 1)));
-    if (entries.length === 0) more.remove();
-  };
-  more.addEventListener("click", extend);
-  if (branch.open) extend();
-  else branch.addEventListener("toggle", extend, { once: true });
-  return branch;
-}
-
-export async function documentTree(context) {
-  const { panel, api, signal } = context;
-  let told;
-  try {
-    told = await api.ask("record", { key: "/", typed: 1 }, { signal });
-  } catch (error) {
-    if (error.status !== 404) throw error;
-    await records({ ...context, parameters: { face: "state" } });
-    if (!signal.aborted) panel.prepend(el("p", { class: "soft" }, "This file has no typed value. These are its allocations."));
-    return;
-  }
-  context.dated(told);
-  const { type, resolved } = told.document;
-  const fault = told.findings.find((finding) => finding.severity === "error");
-  panel.replaceChildren(el("div", { class: "head" }, el("h2", {}, "Document"), el("span", { class: "spring" }),
-    copyButton("Copy JSON", () => JSON.stringify(resolved, null, 2))),
-  fault ? notice(fault.message) : "", el("div", { class: "card tree mono" }, node(type || "value", resolved, 0)));
-}
 
 function payloadText(payload) {
   const { text, hex } = plainPayload(payload);
   if (text !== undefined || hex !== undefined) return text ?? `hex ${hex}`;
-  return payload ? JSON.stringify({ ...payload, $bytes: undefined }) : "Open the record to see its content.";
+  if (!payload) return "Open the record to see its content.";
+  return "$bytes" in payload ? JSON.stringify({ ...payload, $bytes: undefined }) : sourceOf(payload);
 }
 
 // Each consumer's place links to the record that it takes next.
@@ -94,7 +54,7 @@ export async function newestRecords(context) {
   panel.replaceChildren(consumers, el("div", { class: "head" }, el("h2", {}, to ? `Records up to ${to}` : "Newest records")),
     filterForm((form) => context.go("content", { to: form.to.replace(/[,_ ]/g, "") || undefined }),
       field, el("button", { class: "main" }, "Show")),
-    gaps(context, told), rows.length ? grid(["number", "size", "content"], rows, "log") : nothing,
+    doubts(context, told), rows.length ? grid(["number", "size", "content"], rows, "log") : nothing,
     el("div", { class: "pager" }, turn("Newest", "p", {}, !start && !to),
       turn("Older", "n", { to, start: Number(told.start) + rows.length, generation: told.generation }, !told.more)));
   // The overview reads every header, so the records do not wait for it.

@@ -65,7 +65,7 @@ class ForwardingView : public StoreView, public SnapshotView, public GrowingView
     return share_snapshot(*inner_, snapshot);
   }
   bool can_grow() const override { return model::can_grow(*inner_); }
-  Growth grow() override { return model::grow(*inner_); }
+  ViewGrowth grow() override { return model::grow(*inner_); }
 
  protected:
   StoreView& inner() const { return *inner_; }

@@ -9,7 +9,7 @@
 
 namespace varve::model {
 
-enum class Growth : std::uint8_t {
+enum class ViewGrowth : std::uint8_t {
   none,      // the view shows what a new one would
   appended,  // likewise, but it may have more records than before
   outdated,  // something else has changed, or could not be checked: open a new view
@@ -20,7 +20,7 @@ class GrowingView {
  public:
   virtual ~GrowingView() = default;
   virtual bool can_grow() const = 0;
-  virtual Growth grow() = 0;
+  virtual ViewGrowth grow() = 0;
 };
 
 // Such a view keeps no file of records open between calls, so it can be kept for any time.
@@ -31,9 +31,9 @@ inline bool can_grow(const StoreView& view) {
 
 // Extends the view to the present end of its log. It need not notice a write into a file that was
 // complete, which no writer of the format makes.
-inline Growth grow(StoreView& view) {
+inline ViewGrowth grow(StoreView& view) {
   auto* const growing = dynamic_cast<GrowingView*>(&view);
-  return growing != nullptr ? growing->grow() : Growth::outdated;
+  return growing != nullptr ? growing->grow() : ViewGrowth::outdated;
 }
 
 }  // namespace varve::model

@@ -10,11 +10,11 @@ bool FollowedStore::changed() {
     return watch_.changed();
   }
   watch_.forget();  // it has not seen what the view has
-  const model::Growth growth = model::grow(*kept_);
-  if (growth == model::Growth::outdated) {
+  const model::ViewGrowth growth = model::grow(*kept_);
+  if (growth == model::ViewGrowth::outdated) {
     kept_.reset();
   }
-  return growth != model::Growth::none;
+  return growth != model::ViewGrowth::none;
 }
 
 Result<void> FollowedStore::read(const Poll& poll) {

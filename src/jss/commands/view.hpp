@@ -38,7 +38,7 @@ class View final : public StoreView,
   Result<model::Snapshot> hold() override;
   Result<void> share(model::Snapshot& snapshot) override;
   bool can_grow() const override { return archive_->can_grow(); }
-  model::Growth grow() override { return archive_->grow(); }
+  model::ViewGrowth grow() override { return archive_->grow(); }
 
   const Archive& archive() const { return *archive_; }
   Archive& indexed_archive() override { return *archive_; }

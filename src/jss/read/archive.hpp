@@ -145,7 +145,7 @@ class Archive {
   // Whether a new listing would have the same members and gaps, whatever has become of the last
   // member. False if in doubt. It misses a write into a sealed segment in the archive's middle.
   bool has_same_members() const;
-  model::Growth grow();
+  model::ViewGrowth grow();
   // Computed for each call, unless grow() has kept it.
   std::shared_ptr<const ArchiveOutline> outline() const;
 

@@ -63,9 +63,9 @@ bool Archive::has_same_members() const {
           (is_unchanged(members_.front()) && is_unchanged(members_[members_.size() - 2])));
 }
 
-model::Growth Archive::grow() {
+model::ViewGrowth Archive::grow() {
   if (!stamp_ || members_.empty() || replaced_ || removed_ || pins()) {
-    return model::Growth::outdated;
+    return model::ViewGrowth::outdated;
   }
   Member& last = members_.back();
   const std::int64_t began_ns = io::system_environment().now_ns();
@@ -73,7 +73,7 @@ model::Growth Archive::grow() {
   const auto head = segment ? read_head(**segment) : std::unexpected(segment.error());
   // The end is fixed first, because a gap is listed before the rows after it are written.
   if (!head || head->raw != last.head.raw || !has_same_members()) {
-    return model::Growth::outdated;
+    return model::ViewGrowth::outdated;
   }
   const io::FileIdentity& now = (*segment)->identity();
   const bool is_same = io::same_state(now, last.identity);
@@ -81,12 +81,12 @@ model::Growth Archive::grow() {
                            now.same_object(last.identity) &&
                            now.size_bytes >= last.identity.size_bytes;
   if (!is_same && !is_appended) {
-    return model::Growth::outdated;
+    return model::ViewGrowth::outdated;
   }
   last.identity = now;
   outline_ = outline();
   const bool was_settled = std::exchange(is_end_settled_, io::is_settled(now, began_ns));
-  return is_same && was_settled ? model::Growth::none : model::Growth::appended;
+  return is_same && was_settled ? model::ViewGrowth::none : model::ViewGrowth::appended;
 }
 
 std::shared_ptr<const ArchiveOutline> Archive::outline() const {

@@ -231,7 +231,7 @@ std::uint64_t RecordedArchive::remove_expired(const Retention& keep, Urgency urg
   }
   const auto removed = [&]() -> Result<std::uint64_t> {
     // Most passes find nothing to do. A removal rests on a new listing.
-    if (snapshot_ && snapshot_->grow() != model::Growth::outdated &&
+    if (snapshot_ && snapshot_->grow() != model::ViewGrowth::outdated &&
         !has_retention_work(*place_->directory, *snapshot_, keep, now_us)) {
       return 0;
     }

@@ -14,7 +14,7 @@
 namespace varve::jss::test {
 namespace {
 
-using model::Growth;
+using model::ViewGrowth;
 using varve::test::CallCount;
 
 // An archive with four rows per sealed segment, and a writer that has appended one more row.
@@ -173,11 +173,11 @@ TEST(JssGrowth, EveryChangeButAnAppendOutdatesAView) {
     GrowingArchive archive(5);
     const auto view = archive.view();
     archive.append(1);
-    EXPECT_EQ(model::grow(*view), Growth::appended);
-    EXPECT_EQ(model::grow(*view), Growth::none);
+    EXPECT_EQ(model::grow(*view), ViewGrowth::appended);
+    EXPECT_EQ(model::grow(*view), ViewGrowth::none);
     EXPECT_EQ(scan_lines(*view).lines.size(), 22U);
     change(archive);
-    EXPECT_EQ(model::grow(*view), Growth::outdated) << name;
+    EXPECT_EQ(model::grow(*view), ViewGrowth::outdated) << name;
   }
 }
 
@@ -186,16 +186,16 @@ TEST(JssGrowth, NewRowsAndGapsShowWhereTimesNeverChange) {
   GrowingArchive archive(2, &stopped);
   auto view = archive.view();
   archive.append(1);
-  EXPECT_EQ(model::grow(*view), Growth::appended);
+  EXPECT_EQ(model::grow(*view), ViewGrowth::appended);
   archive.list_gap();
-  EXPECT_EQ(model::grow(*view), Growth::outdated);
+  EXPECT_EQ(model::grow(*view), ViewGrowth::outdated);
 
   ASSERT_TRUE(archive.writer->seal() && archive.writer->close());
   std::ignore = archive.files.erase(archive.segment(3));
   view = archive.view();
   archive.writer = Writer::open(archive.files, archive.path, crash_options()).value();
   archive.append(1);
-  EXPECT_EQ(model::grow(*view), Growth::outdated);
+  EXPECT_EQ(model::grow(*view), ViewGrowth::outdated);
 }
 
 // A later change could leave such a time as it is.
@@ -203,7 +203,7 @@ TEST(JssGrowth, AListingIsNotKeptUntilTheDirectorysTimeHasPassed) {
   constexpr std::int64_t k_hour_ns = std::chrono::nanoseconds(std::chrono::hours(1)).count();
   io::FixedEnvironment ahead(io::system_environment().now_ns() + k_hour_ns);
   GrowingArchive archive(2, &ahead);
-  EXPECT_EQ(model::grow(*archive.view()), Growth::outdated);
+  EXPECT_EQ(model::grow(*archive.view()), ViewGrowth::outdated);
 }
 
 }  // namespace

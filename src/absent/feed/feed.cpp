@@ -59,6 +59,10 @@ Result<Json> serve::table_document(const ExploredStore& store, io::FileSystem&,
   return model::missing_product("this page", "feed", store.path());
 }
 
+Result<Json> serve::fate_document(const ExploredStore& store, io::FileSystem&, const HttpRequest&) {
+  return model::missing_product("this page", "feed", store.path());
+}
+
 Result<Json> serve::accounts_document(const ExploredStore& store, io::FileSystem&,
                                       const HttpRequest&) {
   return model::missing_product("this page", "feed", store.path());

@@ -204,8 +204,10 @@ class Journal {
 
   // Appends one payload of 1..52'428'800 bytes (else invalid_argument, payload-size) as a frame.
   Result<Appended> append(std::span<const std::byte> payload);
-  // Appends several with one write and, if `durable`, one sync. They follow each other. A batch is
-  // not atomic: a reader may see its first records only, and so may the next open after a crash.
+  // Appends several with one write and, if `durable`, one sync. They follow each other. In a
+  // standalone log they are all or nothing, and must fit into a segment (else invalid_argument,
+  // batch-size). In any other store, a reader or the next open after a crash may see only the
+  // first.
   Result<void> append_all(std::span<const std::span<const std::byte>> payloads, bool durable);
   // The same, returning the position of each record.
   Result<std::vector<Position>> append_all(std::span<const std::span<const std::byte>> payloads,

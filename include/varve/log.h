@@ -67,7 +67,8 @@ typedef struct varve_wal varve_wal;
  * recovered, and keeps its settings. Since 0.8. */
 varve_wal_code varve_wal_open(const char* path, varve_wal** log, varve_wal_error* error);
 
-/* What an operator should know: that records were lost, or that the log is not standalone. It is
+/* What an operator should know: that dropped records have returned, or that the log is not
+ * standalone. It is
  * normally empty, and is valid until the log is closed. Since 0.8. */
 const char* varve_wal_warning(const varve_wal* log);
 
@@ -80,8 +81,11 @@ varve_wal_code varve_wal_close(varve_wal* log, varve_wal_error* error);
 varve_wal_code varve_wal_append(varve_wal* log, const void* data, size_t size, uint64_t expected,
                                 uint64_t* number, varve_wal_error* error);
 
-/* The same for consecutive records, with one sync; the numbers are those of the first. A batch is
- * not atomic: a crash during the call may keep only its first records. Since 0.8. */
+/* The same for consecutive records, with one sync; the numbers are those of the first. In a
+ * standalone log, as varve_wal_open() creates it, a batch is all or nothing: after a crash or a
+ * failed call, and for readers and backups. It may take 64 MiB as stored, with 16 bytes for each
+ * record and for its end; a larger one fails with the reason "batch-size", and appends nothing.
+ * Since 0.8. */
 varve_wal_code varve_wal_append_batch(varve_wal* log, const varve_wal_bytes* records, size_t count,
                                       uint64_t expected, uint64_t* number, varve_wal_error* error);
 

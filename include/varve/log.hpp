@@ -49,8 +49,10 @@ class Log {
   // `expected`, it appends nothing and fails with the reason "unexpected-number".
   [[nodiscard]] Result<std::uint64_t> append(std::string_view record,
                                              std::optional<std::uint64_t> expected = {});
-  // The same for consecutive records, with one sync; the number is that of the first. A batch is
-  // not atomic: a crash during the call may keep only its first records.
+  // The same for consecutive records, with one sync; the number is that of the first. In a
+  // standalone log, as open() creates it, a batch is all or nothing: after a crash or a failed
+  // call, and for readers and backups. It may take 64 MiB as stored, with 16 bytes for each record
+  // and for its end; a larger one fails with the reason "batch-size", and appends nothing.
   [[nodiscard]] Result<std::uint64_t> append_batch(std::span<const std::string_view> records,
                                                    std::optional<std::uint64_t> expected = {});
   // As append(), but without a sync. The record survives a crash of the process at once, and a
@@ -82,8 +84,8 @@ class Log {
   // Removes all records. The next one gets `number`.
   [[nodiscard]] Result<void> restart_at(std::uint64_t number);
 
-  // What an operator should know: that records were lost, or that the log is not standalone.
-  // Normally empty.
+  // What an operator should know: that dropped records have returned, or that the log is not
+  // standalone. Normally empty.
   [[nodiscard]] std::string warning() const;
   // Syncs, and lets another writer open the log. So does the destructor, but it reports no failure.
   [[nodiscard]] Result<void> close();

@@ -78,6 +78,39 @@ Result<RecordMark> seek_in_copy(const StoreMap& copy, std::uint64_t ordinal) {
   return is_lost ? index.nearest(target) : mark;
 }
 
+// The seq of a frame that a drop or a truncation has copied.
+struct MovedSeq {
+  std::uint32_t in_copy = 0;
+  std::optional<std::uint32_t> in_store;  // if the frame is intact there
+};
+
+// The seqs that those frames got. Their counts may have started again, and a truncation has
+// shortened the last batch.
+std::vector<std::uint32_t> seqs_after_move(std::span<const MovedSeq> frames, bool is_truncated) {
+  std::vector<std::uint32_t> counts(frames.size());
+  for (std::size_t i = frames.size(); i-- > 0;) {
+    const std::uint32_t seq = frames[i].in_copy;
+    const bool has_next = i + 1 < frames.size();
+    const std::uint32_t expected =
+        has_next ? counts[i + 1] - 1 : (i != 0 ? frames[i - 1].in_copy + 1 : seq);
+    counts[i] = is_mark_of(seq, expected) ? expected : seq;
+  }
+  std::uint32_t shift = 0;
+  for (const auto [frame, count] : std::views::zip(frames, counts)) {
+    if (frame.in_store && frame.in_copy == count) {
+      shift = *frame.in_store - count;
+      break;
+    }
+  }
+  std::vector<std::uint32_t> seqs;
+  for (const auto [frame, count] : std::views::zip(frames, counts)) {
+    const std::size_t later = is_truncated ? frames.size() - seqs.size() - 1 : SIZE_MAX;
+    const auto following = std::min<std::size_t>(following_of(frame.in_copy, count), later);
+    seqs.push_back(seq_of(count + shift, static_cast<std::uint32_t>(following)));
+  }
+  return seqs;
+}
+
 // The bytes [begin, end) of a copy's segment, as the drop that began a segment with them wrote
 // them: with the seqs of the store's file, which may have started again.
 Result<model::FileBytes> moved_frames(const model::FillWork& work, const model::LogFile& log,
@@ -86,7 +119,7 @@ Result<model::FileBytes> moved_frames(const model::FillWork& work, const model::
   VARVE_ASSIGN(model::FileWindow store, work.in_store(log.file));
   const auto bytes = std::make_shared<base::Bytes>();
   std::vector<std::size_t> starts;
-  std::optional<std::uint32_t> shift;
+  std::vector<MovedSeq> seqs;
   for (std::uint64_t at = begin; at < end && bytes->size() < copy.max_bytes;) {
     VARVE_ASSIGN(const auto unit, frame_unit_at(copy, at));
     VARVE_ASSIGN(const base::ByteSpan frame, copy.at(at, unit ? unit->length : 0));
@@ -95,17 +128,18 @@ Result<model::FileBytes> moved_frames(const model::FillWork& work, const model::
     if (!unit || unit->kind == FillUnit::end) {
       break;
     }
-    if (!shift && own.size() == frame.size() &&
+    const bool is_in_store =
+        own.size() == frame.size() &&
         std::ranges::equal(own.first(k_seq_offset), frame.first(k_seq_offset)) &&
-        std::ranges::equal(own.subspan(k_header_bytes), frame.subspan(k_header_bytes))) {
-      shift = decode_header(own.data()).seq - decode_header(frame.data()).seq;
-    }
+        std::ranges::equal(own.subspan(k_header_bytes), frame.subspan(k_header_bytes));
+    seqs.push_back({decode_header(frame.data()).seq,
+                    is_in_store ? std::optional(decode_header(own.data()).seq) : std::nullopt});
     starts.push_back(at - begin);
     at += unit->length;
   }
-  for (const std::size_t start : starts) {
-    std::byte* const seq = bytes->data() + start + k_seq_offset;
-    base::store_le<std::uint32_t>(seq, base::u32le(seq) + shift.value_or(0));
+  const bool is_truncated = end != UINT64_MAX;
+  for (const auto [start, seq] : std::views::zip(starts, seqs_after_move(seqs, is_truncated))) {
+    base::store_le(bytes->data() + start + k_seq_offset, seq);
   }
   // One more byte, so that frames without an end marker never pass for a whole segment.
   bytes->emplace_back();

@@ -52,8 +52,8 @@ Result<void> SalvagedLog::begin_segment(std::size_t position, const SegmentImage
       (salvage_nests_log(map_) && !map_.geometry.is_full_length(old.file_bytes, false))) {
     return {};
   }
-  std::array<std::byte, k_header_bytes> raw{};
   if (map_.store_is_arena) {  // without its marker, a short segment would seem to have lost its end
+    std::array<std::byte, k_header_bytes> raw{};
     VARVE_ASSIGN(const auto last, image.last_nonzero(0));
     const std::uint64_t end = std::max(last.value_or(0) + 1, k_header_bytes) - k_header_bytes;
     VARVE_TRY(image.read(raw, end));
@@ -62,18 +62,17 @@ Result<void> SalvagedLog::begin_segment(std::size_t position, const SegmentImage
       return {};
     }
   }
-  VARVE_TRY(image.read(raw, 0));
-  const FrameHeader first = decode_header(raw.data());
+  VARVE_ASSIGN(const SeqRun seqs, leading_seqs(image));
   const std::uint32_t number = writer_ ? writer_->end().segment + 1 : next_segment_;
-  linked_ = is_frame_header(first, image.logical_bytes()) && can_precede(first.seq) &&
+  linked_ = seqs.frames != 0 && can_precede(seqs.first) &&
             io::hard_link(*map_.live, old.name, *arena_, segment_name(number));
   if (!linked_) {
     return {};
   }
   next_segment_ = number + 1;
   if (writer_) {
-    if (first.seq != 0) {
-      writer_->set_next_seq(first.seq - 1);
+    if (seqs.first != 0) {
+      writer_->set_next_seq(seqs.first - 1);
     }
     VARVE_TRY(write_held());
     VARVE_TRY(writer_->finish_segment());

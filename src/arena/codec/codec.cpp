@@ -94,8 +94,6 @@ std::optional<Fault> check_data(const FrameHeader& header, base::ByteSpan data, 
   return std::nullopt;
 }
 
-namespace {
-
 void encode_header(const FrameHeader& header, std::byte* to) {
   base::store_le(to + k_crc32_offset, header.crc32);
   base::store_le(to + k_raw_len_offset, header.raw_len);
@@ -103,23 +101,28 @@ void encode_header(const FrameHeader& header, std::byte* to) {
   base::store_le(to + k_seq_offset, header.seq);
 }
 
-}  // namespace
-
-FrameHeader append_frame(base::ByteSpan payload, std::uint32_t seq, base::Bytes& out) {
+FrameHeader encode_frame(base::ByteSpan payload, Lz4 lz4, std::byte* to) {
   VARVE_ASSERT(!payload.empty() && payload.size() <= k_max_payload_bytes);
-  const std::size_t at = out.size();
-  out.resize(at + k_header_bytes + payload.size());
-  std::byte* data = out.data() + at + k_header_bytes;
-  std::size_t stored = base::lz4_encode_to(payload, {data, payload.size() - 1});
+  std::byte* const data = to + k_header_bytes;
+  std::size_t stored =
+      lz4 == Lz4::never ? 0 : base::lz4_encode_to(payload, {data, payload.size() - 1});
   if (stored == 0) {
     std::copy(payload.begin(), payload.end(), data);
     stored = payload.size();
   }
-  out.resize(at + k_header_bytes + stored);
-
   const FrameHeader header{base::crc32(payload), static_cast<std::uint32_t>(payload.size()),
-                           static_cast<std::uint32_t>(stored), seq};
+                           static_cast<std::uint32_t>(stored), 0};
+  encode_header(header, to);
+  return header;
+}
+
+FrameHeader append_frame(base::ByteSpan payload, std::uint32_t seq, base::Bytes& out) {
+  const std::size_t at = out.size();
+  out.resize(at + k_header_bytes + payload.size());
+  FrameHeader header = encode_frame(payload, Lz4::if_shorter, out.data() + at);
+  header.seq = seq;
   encode_header(header, out.data() + at);
+  out.resize(at + header.frame_bytes());
   return header;
 }
 

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "arena/codec/batch_mark.hpp"
 #include "arena/codec/layout.hpp"
 #include "base/assert.hpp"
 #include "base/bytes.hpp"
@@ -34,6 +35,9 @@ enum class UnitKind : std::uint8_t {
   short_end,    // fewer than 16 bytes left
   invalid,
 };
+
+// The reason for a valid frame at which the log ends, because its batch lacks its last frames.
+inline constexpr const char* k_unfinished_batch = "unfinished-batch";
 
 // The outcome of steps 1 to 6 of section 3.2, which need the header alone. `frame` means: the
 // lengths are possible; steps 7 and 8 have to look at the data.
@@ -99,6 +103,13 @@ inline HeaderCheck check_header(const FrameHeader& header, std::uint64_t room) {
 std::optional<Fault> check_data(const FrameHeader& header, base::ByteSpan data, std::byte* room,
                                 base::ByteSpan& payload);
 
+// Stores the four words in 16 bytes.
+void encode_header(const FrameHeader& header, std::byte* to);
+
+enum class Lz4 : std::uint8_t { never, if_shorter };
+// Writes the frame of a payload of 1..=k_max_payload_bytes bytes, with the seq 0. `to` must have
+// room for a header and the payload.
+FrameHeader encode_frame(base::ByteSpan payload, Lz4 lz4, std::byte* to);
 // Appends the frame of a payload of 1..=k_max_payload_bytes bytes: the LZ4 block if it is strictly
 // shorter, else the payload itself. Gives the header.
 FrameHeader append_frame(base::ByteSpan payload, std::uint32_t seq, base::Bytes& out);

@@ -98,8 +98,7 @@ class LineAppender final : public Appender {
 
   Result<void> append_line(std::string_view json) override {
     VARVE_ASSIGN(const base::ByteSpan payload, parser_.parse(json));
-    base::Bytes frame;
-    if (auto made = journal_->make_frame(payload, frame); !made) {
+    if (auto made = journal_->make_frame(payload, waiting_); !made) {
       if (made.error().reason == k_engine_refuses) {
         made.error().message +=
             "; the engine could not open the store afterwards; --skip-engine-checks stores the "
@@ -109,13 +108,14 @@ class LineAppender final : public Appender {
       }
       return made;
     }
-    waiting_.push_back(std::move(frame));
-    waiting_bytes_ += waiting_.back().size();
     ++taken_;
     if (takes_lines_ && !first_with_return_ && json.ends_with('\r')) {
       first_with_return_ = taken_;
     }
-    return waiting_bytes_ > k_waiting_bytes ? commit(false) : Result<void>();
+    if (waiting_.bytes().size() > k_waiting_bytes) {
+      return commit(false);
+    }
+    return {};
   }
   Result<std::uint64_t> sync() override {
     VARVE_TRY(commit(true));
@@ -148,7 +148,6 @@ class LineAppender final : public Appender {
     std::ranges::move(std::exchange(journal_->removed_caches, {}), std::back_inserter(actions_));
     VARVE_TRY(appended);
     waiting_.clear();
-    waiting_bytes_ = 0;
     return {};
   }
 
@@ -158,8 +157,7 @@ class LineAppender final : public Appender {
   std::optional<std::uint64_t> first_with_return_;  // the value of `taken_` after that line
   PayloadLineParser parser_;
   std::vector<WriteReport::Action> actions_;  // of opening, and the caches removed since
-  std::vector<base::Bytes> waiting_;
-  std::size_t waiting_bytes_ = 0;
+  FrameBatch waiting_;
   std::uint64_t taken_ = 0;
 };
 

@@ -64,7 +64,7 @@ std::optional<Finding> unfinished_batch_note(const StoreMap& map, const WalkOpti
   if (!plan || !plan->cuts_frames) {
     return std::nullopt;
   }
-  Finding note = note_finding("unfinished-batch", map.segment_path(map.segments.back()),
+  Finding note = note_finding(k_unfinished_batch, map.segment_path(map.segments.back()),
                               "this may only be a batch that a power failure has interrupted");
   note.offset = plan->tail.end;
   return note;
@@ -106,7 +106,8 @@ class Verifier : public ScratchHandler {
   // Proves what it can of the next segment where frames are all there is to check, and counts them.
   // Gives where the walk goes on.
   std::uint64_t prove(const SegmentImage& image, const WalkOptions& options) {
-    if (payloads_.rules_apply || image.horizon()) {
+    if (payloads_.rules_apply || image.unfinished() ||
+        (image.horizon() && !image.quiet_since_ns())) {
       return 0;
     }
     const ProvenRun run =

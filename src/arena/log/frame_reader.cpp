@@ -41,7 +41,7 @@ class FrameWindow {
       }
       at += header.frame_bytes();
       if (!load(at + k_header_bytes, k_max_bytes - at) ||
-          decode_header(data_.data() + at).seq != header.seq + 1) {
+          !seq_follows(header.seq, decode_header(data_.data() + at).seq)) {
         return std::nullopt;
       }
     }
@@ -59,7 +59,7 @@ class FrameWindow {
 
 std::span<const Record> FrameReader::read(const io::File& file, const Geometry& geometry,
                                           const Request& request) {
-  const auto& [from, skip, limit, batch_bytes] = request;
+  const auto& [from, skip, limit, batch_bytes, end_offset] = request;
   const std::uint64_t segment_bytes = geometry.segment_bytes;
   const std::uint64_t offset = from.offset % segment_bytes;
   // Frames tend to be like the last one.
@@ -75,14 +75,17 @@ std::span<const Record> FrameReader::read(const io::File& file, const Geometry& 
   }
   records_.clear();
   window_offset_ = from.offset;
-  room_.reserve(limit == 1 ? 0 : k_max_batch_bytes);
   std::size_t at = *begin;
   for (std::size_t used = 0; records_.size() < limit && window.has(at + k_header_bytes);) {
     const FrameHeader header = decode_header(data_.data() + at);
     const std::size_t end = at + header.frame_bytes();
     const std::size_t needed = used + (header.compressed() ? header.raw_len : 0);
-    // Only the first frame may grow the buffers, since payloads point into them.
+    if (used == 0 && header.compressed() && limit != 1) {
+      room_.reserve(k_max_batch_bytes);
+    }
+    // Only the first frame may grow the buffers further, since payloads point into them.
     const bool present =
+        from.offset + at < end_offset &&
         is_frame_header(header, segment_bytes - std::min(segment_bytes, offset + at)) &&
         (records_.empty() ? window.load(end, 0) : window.has(end) && needed <= room_.capacity());
     base::ByteSpan payload;

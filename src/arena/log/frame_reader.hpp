@@ -23,7 +23,8 @@ class FrameReader {
     Position from;
     std::uint64_t skip = 0;  // frames
     std::size_t limit = 1;
-    std::size_t batch_bytes = 0;  // about how much to read, unless `limit` is 1
+    std::size_t batch_bytes = 0;            // about how much to read, unless `limit` is 1
+    std::uint64_t end_offset = UINT64_MAX;  // global; no frame that begins there or later is read
   };
 
   static bool may_skip(std::uint64_t frames) {

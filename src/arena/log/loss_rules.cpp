@@ -25,8 +25,8 @@ std::optional<std::uint64_t> frames_from(std::uint32_t seq, std::uint32_t seq_af
 bool is_one_bit_apart(const SeqRun& before, const SeqRun& after) {
   const bool is_last_alone =
       before.frames == 1 ? before.last != 0 : before.last + 1 != before.settled;
-  return (after.frames == 1 && (std::has_single_bit(after.first ^ before.settled) ||
-                                std::has_single_bit(after.first ^ (before.last + 1)))) ||
+  return (after.frames == 1 && (is_one_bit_off(after.first, before.settled) ||
+                                is_one_bit_off(after.first, before.last + 1))) ||
          (is_last_alone && std::has_single_bit(before.last ^ (after.first - 1)));
 }
 
@@ -71,8 +71,8 @@ void count_hole(const SegmentFacts& facts, const SeqRun& before, std::uint64_t b
   // One flipped bit can give a zeroed header a seq that it never had.
   const bool has_stray_seq =
       bad.raw_len == 0 && bad.frame_bytes() == k_header_bytes && std::has_single_bit(bad.seq);
-  hole.loss.exact =
-      between || (hole.after.frames != 0 && hole.after.first == bad.seq + 1 && !has_stray_seq);
+  hole.loss.exact = between || (hole.after.frames != 0 &&
+                                stands_for(bad.seq, hole.after.first - 1) && !has_stray_seq);
 }
 
 // As in an empty last segment.
@@ -101,17 +101,27 @@ Loss judge_orderly_end(const SegmentFacts& facts, const RunEnd& end, const SeqRu
   return seqs_have_gap(before, next) && confirmed ? k_lost_end : Loss{0, !early, early};
 }
 
+// Whether one run continues the other only by a seq that its own neighbours contradict. Without an
+// end marker, that may be a flipped bit which bridges a cut.
+bool rests_on_odd_seq(const SeqRun& before, const SeqRun& after) {
+  const bool is_first_odd = after.frames > 1 && is_one_bit_off(after.first, after.second - 1);
+  const bool first_follows = stands_for(after.first, before.settled) && !is_first_odd;
+  const bool second_follows = after.frames > 1 && stands_for(after.second, before.settled + 1);
+  return !first_follows && !second_follows;
+}
+
 // Seqs prove a loss here but do not count it, because a salvage may have let them jump.
 Loss judge_closed_end(const SegmentFacts& facts, const RunEnd& end, const SeqRun& before) {
   const bool is_bad = end.kind == UnitKind::invalid;
   const bool has_header = is_bad && is_frame_header(end.header, facts.logical_bytes - end.offset);
   // No corrupt end marker looks like the header of the next frame.
-  const bool is_next_frame = has_header && end.header.seq == before.last + 1;
+  const bool is_next_frame = has_header && seq_follows(before.last, end.header.seq);
   if (is_next_frame) {
     return k_lost_end;
   }
   if (is_continued(before, facts.next)) {
-    return {};
+    const bool has_lost_marker = is_bad || end.kind == UnitKind::zero_header;
+    return has_lost_marker && rests_on_odd_seq(before, facts.next) ? Loss{0, false, true} : Loss();
   }
   if (end.kind == UnitKind::marker || end.kind == UnitKind::short_end) {
     return judge_orderly_end(facts, end, before);
@@ -124,6 +134,24 @@ Loss judge_closed_end(const SegmentFacts& facts, const RunEnd& end, const SeqRun
   }
   const bool early = end.offset < facts.early_bytes;
   return {0, !is_bad && (seqs_restart(facts.next) || !early), early};
+}
+
+// A mark without a valid neighbour is decoded by the seqs on the other side of a gap of `bytes`.
+void decode_lone_marks(SeqRun& before, SeqRun& after, std::uint64_t bytes) {
+  if (before.frames == 0 || after.frames == 0) {
+    return;
+  }
+  const auto most = static_cast<std::uint32_t>(bytes / k_min_frame_bytes + 1);
+  const auto replace = [](SeqRun& lone, std::uint32_t count) {
+    lone = {};
+    lone.add(count);
+  };
+  if (before.frames == 1) {
+    replace(before, count_within(before.first, after.first - most, most));
+  }
+  if (after.frames == 1) {
+    replace(after, count_within(after.first, before.settled, most));
+  }
 }
 
 // The seqs that precede the hole after this one.
@@ -197,19 +225,23 @@ void apply_counts(const SegmentFacts& facts, std::uint64_t at_next, std::vector<
 
 bool is_continued(const SeqRun& before, const SeqRun& after) {
   const auto follows = [&](std::uint32_t seq) {
-    return seq == before.last + 1 || seq == before.settled;
+    return stands_for(seq, before.last + 1) || stands_for(seq, before.settled);
   };
   return before.frames != 0 && after.frames != 0 &&
          (follows(after.first) || (after.frames > 1 && follows(after.second - 1)));
 }
 
-std::vector<Hole> judge_holes(const SegmentFacts& facts, std::vector<Hole> holes) {
+std::vector<Hole> judge_holes(SegmentFacts facts, std::vector<Hole> holes) {
   VARVE_ASSERT(!facts.at_next_segment || (facts.bare && facts.closed));
   SeqRun before = facts.before;
   for (Hole& hole : holes) {
     if (hole.end) {
+      decode_lone_marks(before, hole.after, *hole.end - hole.at.offset);
       count_hole(facts, before, *hole.end - hole.at.offset, hole);
     } else if (facts.bare && facts.closed) {
+      if (hole.at.kind != UnitKind::marker) {
+        decode_lone_marks(before, facts.next, facts.logical_bytes - hole.at.offset);
+      }
       hole.loss = judge_closed_end(facts, hole.at, before);
     } else {
       hole.loss = k_some_records;

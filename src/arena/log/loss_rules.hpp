@@ -62,7 +62,7 @@ struct SegmentFacts {
 bool is_continued(const SeqRun& before, const SeqRun& after);
 
 // Returns the holes of one segment, which must ascend, each with its loss.
-std::vector<Hole> judge_holes(const SegmentFacts& facts, std::vector<Hole> holes);
+std::vector<Hole> judge_holes(SegmentFacts facts, std::vector<Hole> holes);
 
 // Where the valid frames of the last segment end.
 struct TailFacts {

@@ -2,7 +2,6 @@
 #include "arena/log/losses.hpp"
 
 #include <algorithm>
-#include <array>
 #include <bit>
 
 #include "arena/log/record_index.hpp"
@@ -14,36 +13,14 @@ namespace {
 
 constexpr std::size_t k_max_holes = 4096;  // that are in memory at a time
 
-Result<FrameHeader> stored_header(const SegmentImage& image, std::uint64_t offset) {
-  std::array<std::byte, k_header_bytes> raw{};
-  VARVE_TRY(image.read(raw, offset));
-  return decode_header(raw.data());
-}
-
 // Of the first two headers of a segment. One that is missing has none.
 Result<SeqRun> first_seqs(const SegmentRun& run, std::uint32_t segment) {
-  SeqRun seqs;
   auto opened = run.open(segment);
   if (!opened && is_missing(opened.error())) {
-    return seqs;
+    return SeqRun();
   }
   VARVE_ASSIGN(const auto image, std::move(opened));
-  for (std::uint64_t at = 0; seqs.frames < 2 && at + k_header_bytes <= image->logical_bytes();) {
-    VARVE_ASSIGN(const FrameHeader header, stored_header(*image, at));
-    if (!is_frame_header(header, image->logical_bytes() - at)) {
-      break;
-    }
-    seqs.add(header.seq);
-    at += header.frame_bytes();
-  }
-  return seqs;
-}
-
-// Of a closed segment, if its headers lead to its end marker.
-SeqRun closing_seqs(const SegmentRun& run, std::uint32_t segment) {
-  const auto image = run.open(segment);
-  const auto headers = image ? walk_headers(**image) : std::unexpected(image.error());
-  return headers && headers->end.kind == UnitKind::marker ? headers->seqs : SeqRun();
+  return leading_seqs(*image);
 }
 
 // Searches backwards, so that the cost is that of the last frame.
@@ -160,9 +137,10 @@ Result<void> LossJudge::survey(std::uint64_t from, std::uint64_t asked, const Kn
   facts.before = found.head.frames != 0 ? found.head : seqs_before(from, known);
   // No checksum covers a seq, so a single one must not count a hole against the earlier ones.
   if (facts.bare && found.head.frames == 1 && found.head.first != 0 && !found.holes.empty() &&
-      found.holes.front().end) {
+      (found.holes.front().end || found.holes.front().at.kind != UnitKind::marker)) {
     SeqRun earlier = seqs_before(from, known);
-    if (earlier.frames != 0 && std::has_single_bit(found.head.first ^ (earlier.last + 1))) {
+    if (earlier.frames != 0 && (is_one_bit_off(found.head.first, earlier.last + 1) ||
+                                is_mark_of(found.head.first, earlier.last + 1))) {
       earlier.add(found.head.first);
       facts.before = earlier;
     }
@@ -237,6 +215,9 @@ Result<Loss> LossJudge::at_damage(const Damage& damage, const Known& known) {
 Result<bool> LossJudge::is_whole(const SegmentEnd& end, const Known& known) const {
   VARVE_ASSIGN(const SeqRun next, first_seqs(run_, image_.index() + 1));
   if (next.frames != 0 && next.first != 0) {
+    if (end.kind == SegmentEnd::Kind::zero_header) {
+      return false;  // one flipped bit in the last seq could bridge a cut
+    }
     return ends_with_seq(image_, end.offset, next.first - 1);
   }
   const auto stored = known.ordinal ? evidence_.start_of(image_.index() + 1) : std::nullopt;

@@ -63,7 +63,7 @@ class SegmentCount {
     for (RawChunk chunk; !chunk.end; end_ = chunk.end.value_or(end_)) {
       VARVE_TRY(reader.next(chunk));
       for (const PlannedFrame& frame : chunk.frames) {
-        if (last_ && frame.header.seq != last_->header.seq + 1) {
+        if (last_ && !seq_follows(last_->header.seq, frame.header.seq)) {
           VARVE_ASSIGN(const bool valid, confirm_last());
           if (!valid) {
             return false;
@@ -135,13 +135,12 @@ bool seqs_match_counts(const StoreMap& map) {
   for (const SegmentFile& segment : map.segments) {
     const auto start = index.start_of(run, segment.number);
     const auto image = run.open(segment.number);
-    std::array<std::byte, k_header_bytes> raw{};
-    if (!start || !image || !(*image)->read(raw, 0)) {
+    if (!start || !image) {
       continue;
     }
-    const FrameHeader header = decode_header(raw.data());
-    const auto distance = static_cast<std::uint32_t>(header.seq - start->ordinal);
-    if (header.comp_len != 0 && std::exchange(usual, distance).value_or(distance) != distance) {
+    const SeqRun seqs = leading_seqs(**image).value_or(SeqRun());
+    const auto distance = static_cast<std::uint32_t>(seqs.first - start->ordinal);
+    if (seqs.frames != 0 && std::exchange(usual, distance).value_or(distance) != distance) {
       return false;
     }
   }

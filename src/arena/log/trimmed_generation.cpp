@@ -73,11 +73,31 @@ class TrimmedGeneration final : public GenerationChange {
 
   Result<void> carry(const StoredFrame& frame, base::Bytes& bytes) override {
     append_stored_frame(frame.header, frame.data, bytes);
+    VARVE_ASSIGN(const std::uint32_t count, count_of(frame));
     if (linking_) {
-      writer_->set_next_seq(frame.header.seq);
+      writer_->set_next_seq(count);
     }
+    // Marks are kept, so that an earlier backup can supply the same bytes. One that announces
+    // removed frames would make the kept ones look unfinished.
+    const std::uint64_t later =
+        trim_.end_number.value_or(UINT64_MAX) - trim_.first_number - records_ - 1;
+    writer_->mark_next(static_cast<std::uint32_t>(
+        std::min<std::uint64_t>(following_of(frame.header.seq, count), later)));
     last_carried_ = frame.place;
     return {};
+  }
+
+  // The frame's seq, or the count that it stands for if it is a mark.
+  Result<std::uint32_t> count_of(const StoredFrame& frame) {
+    std::uint32_t count = next_count_.value_or(0);
+    if (!next_count_ || !stands_for(frame.header.seq, count)) {
+      const SegmentRun run{*old_, geometry(), frame.place.segment};
+      VARVE_ASSIGN(const auto image, run.open(frame.place.segment));
+      VARVE_ASSIGN(const SeqRun seqs, leading_seqs(*image, frame.place.offset));
+      count = seqs.frames != 0 ? seqs.first : frame.header.seq;
+    }
+    next_count_ = count + 1;
+    return count;
   }
 
   LogPlace end_to_carry() const override VARVE_REQUIRES(journal_.tail_mutex) {
@@ -218,9 +238,10 @@ class TrimmedGeneration final : public GenerationChange {
   }
 
   Trim trim_;
-  LogPlace last_carried_;              // the last frame that was copied
-  std::uint32_t linked_segments_ = 0;  // before appends had to wait
-  bool linking_ = false;               // whole segments are taken over by hard links
+  std::optional<std::uint32_t> next_count_;  // of the frame after the one that was copied last
+  LogPlace last_carried_;                    // the last frame that was copied
+  std::uint32_t linked_segments_ = 0;        // before appends had to wait
+  bool linking_ = false;                     // whole segments are taken over by hard links
 };
 
 }  // namespace

@@ -216,6 +216,15 @@ Finding payload_finding(const SegmentContext& segment, std::uint64_t frame_offse
 
 std::string damage_text(const Damage& damage) {
   const std::string_view word = damage.at.fault.word;
+  if (word == k_unfinished_batch && damage.kind == Damage::Kind::torn) {
+    return "torn tail, reason unfinished-batch: the batch that begins here lacks its last records; "
+           "the log opens without it";
+  }
+  if (word == k_unfinished_batch && damage.proof) {
+    return base::format(
+        "the batch that begins here has a bad frame, and the intact {} at byte {} follows that",
+        damage.proof->kind == UnitKind::marker ? "end marker" : "frame", damage.proof->offset);
+  }
   switch (damage.kind) {
     case Damage::Kind::torn:
       return base::format(

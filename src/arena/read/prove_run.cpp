@@ -101,7 +101,7 @@ class alignas(base::k_apart_bytes) Prover {
   }
 
   ProvenRun go_on(std::uint64_t from, std::uint64_t until) {
-    ProvenRun run{from, 0, 0};
+    ProvenRun run{from};
     while (run.end < until) {
       const std::uint64_t before = run.end;
       if (!prove_row(run, until) || (run.end == before && !prove_one(run, until))) {
@@ -115,7 +115,7 @@ class alignas(base::k_apart_bytes) Prover {
   bool prove_row(ProvenRun& run, std::uint64_t until) {
     const std::uint64_t loaded = window_begin_ + window_.size();
     std::uint64_t next = run.end;
-    std::uint32_t largest = run.largest_seq;
+    LargestSeq largest = run.largest_seq;
     std::size_t count = 0;
     while (next < until && !row_.full() && next + k_header_bytes <= loaded) {
       const std::byte* bytes = at(next);
@@ -125,7 +125,7 @@ class alignas(base::k_apart_bytes) Prover {
           !row_.add(header, {bytes + k_header_bytes, header.comp_len})) {
         break;
       }
-      largest = std::max(largest, header.seq);
+      largest.add(header.seq);
       next += header.frame_bytes();
       ++count;
     }
@@ -159,7 +159,9 @@ class alignas(base::k_apart_bytes) Prover {
             [&] { return room_.reserve(header.raw_len); }, payload)) {
       return false;
     }
-    run = {run.end + header.frame_bytes(), run.frames + 1, std::max(run.largest_seq, header.seq)};
+    run.end += header.frame_bytes();
+    ++run.frames;
+    run.largest_seq.add(header.seq);
     return true;
   }
 
@@ -218,8 +220,9 @@ ProvenRun prove_run(const SegmentImage& image, unsigned threads, std::uint64_t m
       }
       piece.run = provers[0].prove(out.end, piece.until);
     }
-    out = {piece.run->end, out.frames + piece.run->frames,
-           std::max(out.largest_seq, piece.run->largest_seq)};
+    out.end = piece.run->end;
+    out.frames += piece.run->frames;
+    out.largest_seq.add(piece.run->largest_seq);
     if (progress) {
       progress(out.end);
     }

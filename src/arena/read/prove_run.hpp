@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 
+#include "arena/codec/batch_mark.hpp"
 #include "arena/read/segment_image.hpp"
 
 namespace varve::arena {
@@ -14,7 +15,7 @@ namespace varve::arena {
 struct ProvenRun {
   std::uint64_t end = 0;  // behind the last frame
   std::uint64_t frames = 0;
-  std::uint32_t largest_seq = 0;
+  LargestSeq largest_seq = {};
 };
 
 // Proves frames that touch each other from the beginning of the segment, by all of section 3.2.

@@ -34,6 +34,18 @@ class SegmentImage {
   // If set, readers take the log to end here: where it ended when the reading began.
   std::optional<std::uint64_t> horizon() const { return horizon_; }
   void set_horizon(std::uint64_t offset) { horizon_ = offset; }
+  // The valid frames of a batch that lacks its last ones (batch_tail.hpp). A walk treats them as a
+  // torn frame. Setting them removes the horizon.
+  struct Unfinished {
+    std::uint64_t begin = 0;
+    std::uint64_t end = 0;
+    bool contains(std::uint64_t offset) const { return begin <= offset && offset < end; }
+  };
+  const std::optional<Unfinished>& unfinished() const { return unfinished_; }
+  void set_unfinished(const Unfinished& frames) {
+    unfinished_ = frames;
+    horizon_.reset();
+  }
   // The time of the file's last change, if that lay long back when the reading began.
   std::optional<std::int64_t> quiet_since_ns() const { return quiet_since_ns_; }
   void set_quiet_since_ns(std::int64_t time_ns) { quiet_since_ns_ = time_ns; }
@@ -54,6 +66,7 @@ class SegmentImage {
   std::uint64_t logical_bytes_;
   std::uint64_t live_start_ = 0;
   std::optional<std::uint64_t> horizon_;
+  std::optional<Unfinished> unfinished_;
   std::optional<std::int64_t> quiet_since_ns_;
 };
 

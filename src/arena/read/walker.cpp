@@ -53,13 +53,29 @@ Result<UnitCheck> check_at(const SegmentImage& image, std::uint64_t offset, base
   return check_up_to(image, offset, image.logical_bytes(), data, room);
 }
 
-namespace {
-
-// Whether the file was written to within the last seconds: only then is a second look worth a wait.
 bool modified_lately(const io::FileIdentity& identity) {
   constexpr std::int64_t k_lately_ns = 2'000'000'000;
   return std::abs(io::system_environment().now_ns() - identity.modified_ns) < k_lately_ns;
 }
+
+// Most writes end soon, and a reader that keeps up with its writer must not stall.
+Result<bool> changes_within(const SegmentImage& image, const RunEnd& at, unsigned wait_ms) {
+  using std::chrono::microseconds;
+  base::Buffer data;
+  base::Buffer room;
+  microseconds left = std::chrono::milliseconds(wait_ms);
+  for (microseconds pause{250};; pause *= 8) {
+    std::this_thread::sleep_for(std::min(pause, left));
+    left -= std::min(pause, left);
+    VARVE_ASSIGN(const UnitCheck now, check_at(image, at.offset, data, room));
+    const bool has_changed = now.kind != at.kind || now.header != at.header;
+    if (has_changed || left == microseconds(0)) {
+      return has_changed;
+    }
+  }
+}
+
+namespace {
 
 // Section 7.4: whether a writer changed the bytes at a bad frame. It may have ended long ago, if
 // the reader was held up since it read them, or if the file's clock is another machine's. Then only
@@ -70,14 +86,12 @@ Result<bool> changed_meanwhile(const SegmentImage& image, const RunEnd& at, unsi
   }
   VARVE_ASSIGN(const io::FileIdentity now, image.file().identity());
   if (modified_lately(now)) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(settle_ms));
-  } else if (at.behind_damage || image.quiet_since_ns() == now.modified_ns) {
+    return changes_within(image, at, settle_ms);
+  }
+  if (at.behind_damage || image.quiet_since_ns() == now.modified_ns) {
     return false;
   }
-  base::Buffer data;
-  base::Buffer room;
-  VARVE_ASSIGN(const UnitCheck again, check_at(image, at.offset, data, room));
-  return again.kind != UnitKind::invalid || !(again.header == at.header);
+  return changes_within(image, at, 0);
 }
 
 // The first unit that holds behind a bad frame.
@@ -139,8 +153,10 @@ Result<bool> counted_on(const SegmentImage& image, const RunEnd& at, const Proof
                         const Proof& in_step) {
   constexpr std::uint32_t k_backwards = std::uint32_t{1} << 31;
   const bool ends_log = in_step.kind == UnitKind::marker;
-  std::uint32_t seq = first.header.seq;
-  const std::uint32_t ahead = seq - at.header.seq;
+  VARVE_ASSIGN(const SeqRun leading, leading_seqs(image, first.offset));
+  std::uint32_t seq = leading.first;
+  const auto most = static_cast<std::uint32_t>((first.offset - at.offset) / k_header_bytes);
+  const std::uint32_t ahead = seq - count_within(at.header.seq, seq - most, most);
   if (ahead == 0 || ahead >= k_backwards || (ends_log && ahead != 1)) {
     return false;
   }
@@ -149,12 +165,12 @@ Result<bool> counted_on(const SegmentImage& image, const RunEnd& at, const Proof
   std::uint64_t offset = first.offset;
   for (; offset < in_step.offset; ++seq) {
     VARVE_ASSIGN(const UnitCheck unit, check_up_to(image, offset, in_step.offset, data, room));
-    if (unit.kind != UnitKind::frame || unit.header.seq != seq) {
+    if (unit.kind != UnitKind::frame || !stands_for(unit.header.seq, seq)) {
       return false;
     }
     offset += unit.header.frame_bytes();
   }
-  return ends_log || in_step.header.seq == seq;
+  return ends_log || stands_for(in_step.header.seq, seq);
 }
 
 // A hurt length may skip whole frames and still end where another begins. Gives the first that was
@@ -208,8 +224,23 @@ Result<std::optional<Damage>> judge_zeros(const SegmentImage& image, bool is_fin
       options.policy == Policy::strict ? std::nullopt : std::optional(search.first->offset)};
 }
 
+Result<Damage> judge_batch(const SegmentImage& image, RunEnd at, TailScanner& scanner) {
+  const std::uint64_t valid_end = image.unfinished().value().end;
+  VARVE_ASSIGN(const HeaderCheck there, check_header_at(image, valid_end));
+  // After a header of zeros, an end marker alone proves nothing (section 4).
+  VARVE_ASSIGN(const Search search,
+               search_from(valid_end + 1, there.kind != UnitKind::zero_header, scanner));
+  at.kind = UnitKind::invalid;
+  at.fault = {k_unfinished_batch, 0, {}, {}};
+  const Damage::Kind unproven = search.given_up ? Damage::Kind::undecided : Damage::Kind::torn;
+  return Damage{search.first ? Damage::Kind::committed : unproven, at, search.first, std::nullopt};
+}
+
 Result<Damage> judge(const SegmentImage& image, bool is_final, const RunEnd& at,
                      const WalkOptions& options, TailScanner& scanner) {
+  if (image.unfinished() && image.unfinished()->contains(at.offset)) {
+    return judge_batch(image, at, scanner);
+  }
   Damage damage;
   damage.at = at;
   const bool go_on = options.policy != Policy::strict;

@@ -79,6 +79,12 @@ struct UnitCheck {
 Result<UnitCheck> check_at(const SegmentImage& image, std::uint64_t offset, base::Buffer& data,
                            base::Buffer& room);
 
+// Whether the file was written to within the last seconds: only then is a second look worth a wait.
+bool modified_lately(const io::FileIdentity& identity);
+
+// Whether the unit at which a run ended is another one now, or becomes one within `wait_ms`.
+Result<bool> changes_within(const SegmentImage& image, const RunEnd& at, unsigned wait_ms);
+
 // Fixes the end of a segment that was written to a moment ago, so that a reader does not run after
 // a writer: sets the image's horizon to where the headers end now. They are unproven: behind damage
 // the horizon does not count. Of any other segment it notes since when it is quiet.
@@ -87,6 +93,10 @@ Result<void> fix_horizon(SegmentImage& image);
 // Judges the bad frame that ended a run. `is_final`: of the last segment of the log.
 Result<Damage> judge(const SegmentImage& image, bool is_final, const RunEnd& at,
                      const WalkOptions& options, TailScanner& scanner);
+
+// Judges the image's unfinished batch, from its frame `at`: a torn tail, unless something valid
+// follows the bytes that it lacks.
+Result<Damage> judge_batch(const SegmentImage& image, RunEnd at, TailScanner& scanner);
 
 // A header of zeros ends a segment, unless it is among dropped records and a valid unit follows.
 Result<std::optional<Damage>> judge_zeros(const SegmentImage& image, bool is_final, RunEnd at,
@@ -260,11 +270,21 @@ Result<SegmentEnd> walk_segment(const SegmentImage& image, bool is_final, std::u
                                 const WalkOptions& options, Handler& handler, OnDamage on_damage,
                                 TailScanner& scanner) {
   using Kind = SegmentEnd::Kind;
-  RunStart run{start, false};
+  RunStart run{start, false, image.unfinished() ? image.unfinished()->begin : UINT64_MAX};
   for (;;) {
     VARVE_ASSIGN(RunEnd at, walk_run(image, run, options, handler));
     if (at.stopped) {
       return SegmentEnd{Kind::stopped, at.offset, false};
+    }
+    if (run.end != UINT64_MAX && image.unfinished()->contains(at.offset)) {
+      VARVE_ASSIGN(const Damage batch, judge_batch(image, at, scanner));
+      if (batch.kind != Damage::Kind::torn && options.policy != Policy::strict) {
+        // The batch may have been acknowledged, so its intact frames are shown.
+        run = {at.offset, run.behind_damage};
+        continue;
+      }
+      VARVE_ASSIGN(const bool go_on, on_damage(batch));
+      return SegmentEnd{go_on ? Kind::damaged : Kind::stopped, at.offset, false};
     }
     std::optional<Damage> zeroed;
     switch (at.kind) {
@@ -308,7 +328,7 @@ Result<SegmentEnd> walk_segment(const SegmentImage& image, bool is_final, std::u
     if (*damage.resume >= at.offset + at.header.frame_bytes()) {
       scanner.forget_checks_since(spent);
     }
-    run = {*damage.resume, true};
+    run = {*damage.resume, true, *damage.resume <= run.end ? run.end : UINT64_MAX};
   }
 }
 

@@ -189,7 +189,7 @@ Result<void> GenerationChange::add_frame(base::ByteSpan frame, bool seq_jumps) {
   VARVE_ASSIGN(const LogPlace place,
                seq_jumps ? writer_->add_in_same_segment(frame) : writer_->add(frame));
   const RecordMark mark{records_++, place};
-  index_.note_frame(mark, decode_header(frame.data()).crc32, writer_->next_seq() - 1);
+  index_.note_frame(mark, decode_header(frame.data()).crc32, writer_->last_seq());
   if (journal_.own_reader) {
     index_.note(mark, OwnReader::k_mark_distance_bytes);
   }

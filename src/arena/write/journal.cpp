@@ -8,13 +8,14 @@
 #include "arena/log/position.hpp"
 #include "arena/read/engine_calls.hpp"
 #include "arena/write/earlier_remains.hpp"
+#include "base/format.hpp"
 #include "io/lacks_descriptors.hpp"
 
 namespace varve::arena {
 
 namespace {
 
-// Gives the error to each caller of a batch of which nothing was written.
+// Gives the error to callers of whose frames nothing was written.
 void refuse_batch(std::span<Journal::Impl::Item* const> batch, Error error) {
   error.message += "; nothing was appended";
   const auto refusal = std::make_shared<const Error>(std::move(error));
@@ -145,10 +146,11 @@ Result<void> Journal::Impl::check_payload(base::ByteSpan payload) const {
   return {};
 }
 
-Result<void> Journal::Impl::make_frame(base::ByteSpan payload, base::Bytes& frame) const {
+Result<void> Journal::Impl::make_frame(base::ByteSpan payload, FrameBatch& frames) const {
+  using enum FrameBatch::Compression;
   VARVE_TRY(check_payload(payload));
   if (!payloads.key || form_of(payload) == TransactionForm::unknown) {
-    append_frame(payload, 0, frame);
+    frames.add(payload, options.standalone ? sampled : each);
     return {};
   }
   VARVE_ASSIGN(const base::Bytes envelope, engine->seal_envelope(*payloads.key, payload, {}));
@@ -156,7 +158,7 @@ Result<void> Journal::Impl::make_frame(base::ByteSpan payload, base::Bytes& fram
     return fail(ErrorCode::invalid_argument, "payload-size",
                 "the encrypted payload exceeds 52428800 bytes");
   }
-  append_frame(envelope, 0, frame);
+  frames.add(envelope, each);
   return {};
 }
 
@@ -165,12 +167,12 @@ Result<void> Journal::Impl::prepare_commit(std::span<Item* const> batch) {
   VARVE_TRY(invalidate_caches());
   std::uint64_t frame_bytes = 0;
   for (const Item* item : batch) {
-    frame_bytes += item->frame.size();
+    frame_bytes += item->frames.bytes().size();
   }
   return writer->hold_descriptor(frame_bytes);
 }
 
-void Journal::Impl::count_frame(const Item& item, LogPlace place) {
+void Journal::Impl::count_frame(const FrameHeader& header, LogPlace place) {
   const RecordMark mark{(*records)++, place};
   if (place < next_mark) {
     return;
@@ -179,12 +181,47 @@ void Journal::Impl::count_frame(const Item& item, LogPlace place) {
       own_reader ? OwnReader::k_mark_distance_bytes : RecordIndex::k_mark_distance_bytes;
   next_mark = {place.segment, place.offset + distance};
   live->with_index([&](RecordIndex& index) {
-    index.note_frame(mark, decode_header(item.frame.data()).crc32, item.seq);
+    index.note_frame(mark, header.crc32, header.seq);
     index.note(mark, distance);
   });
   if (place.offset == 0) {
     save_live_counts();
   }
+}
+
+// After a failure, the writer is poisoned unless it has taken none of the frames.
+Result<void> Journal::Impl::add_frames(Item& item) {
+  item.seq = writer->next_seq();
+  LogPlace place;
+  if (item.is_atomic) {
+    VARVE_ASSIGN(place, writer->add_batch(item.frames));
+  }
+  for (std::size_t index = 0, at = 0; index < item.frames.count(); ++index) {
+    const base::ByteSpan frame = item.frames.frame_at(at);
+    FrameHeader header = decode_header(frame.data());
+    if (!item.is_atomic) {
+      auto added = writer->add(frame);
+      if (!added && index != 0) {
+        writer->poison();  // the caller would repeat the earlier frames
+      }
+      VARVE_ASSIGN(place, std::move(added));
+      header.seq = writer->last_seq();
+    }
+    if (!item.positions.empty()) {
+      item.positions[index] = {generation_hash,
+                               map.geometry.global_offset(place.segment, place.offset)};
+    }
+    if (records && own_reader) {
+      own_reader->remember(first_number + *records,
+                           item.payloads.empty() ? base::ByteSpan() : item.payloads[index]);
+    }
+    if (records) {
+      count_frame(header, place);
+    }
+    at += frame.size();
+    place.offset += frame.size();
+  }
+  return {};
 }
 
 Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
@@ -199,30 +236,22 @@ Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
       return {};
     }
     bool durable = false;
-    bool has_added = false;
-    for (Item* item : batch) {
+    for (std::size_t i = 0; i < batch.size(); ++i) {
+      Item* const item = batch[i];
       if (item->first != nullptr && records) {
-        item->first->actual = item->first->actual.value_or(first_number + *records);
+        item->first->actual = first_number + *records;
         if (item->first->is_unexpected()) {
           continue;
         }
       }
-      item->seq = writer->next_seq();
-      auto place = writer->add(item->frame);
-      if (!place && !has_added && !writer->poisoned()) {
-        refuse_batch(batch, std::move(place).error());
-        return {};
+      if (auto added = add_frames(*item); !added) {
+        if (writer->poisoned()) {
+          return added;
+        }
+        refuse_batch(batch.subspan(i), std::move(added).error());
+        break;
       }
-      if (!place) {
-        writer->poison();  // the earlier frames of the batch are not acknowledged
-        return std::unexpected(std::move(place).error());
-      }
-      has_added = true;
-      item->position = {generation_hash, map.geometry.global_offset(place->segment, place->offset)};
       durable = durable || item->durable;
-      if (records) {
-        count_frame(*item, *place);
-      }
     }
     if (durable) {
       VARVE_TRY(writer->sync());
@@ -234,62 +263,84 @@ Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
   });
 }
 
-Result<void> Journal::Impl::submit(std::span<Item> items) {
-  VARVE_TRY(writer_guard.check());
-  std::uint64_t frame_bytes = 0;
-  for (const Item& item : items) {
-    frame_bytes += item.frame.size();
-    if (item.frame.size() > map.geometry.segment_bytes) {
+Result<void> Journal::Impl::check_sizes(const Item& item) const {
+  const std::uint64_t bytes = item.frames.bytes().size();
+  const std::uint64_t segment_bytes = map.geometry.segment_bytes;
+  if (item.is_atomic && bytes + k_header_bytes > segment_bytes) {
+    auto error = fail(ErrorCode::invalid_argument, "batch-size",
+                      base::format("a batch must fit into one segment of {} bytes; nothing was "
+                                   "appended: divide it into smaller batches",
+                                   segment_bytes),
+                      path);
+    error.error().actual = Number::decimal(bytes + k_header_bytes);
+    return error;
+  }
+  for (std::size_t at = 0; bytes - at > segment_bytes; at += item.frames.frame_at(at).size()) {
+    if (item.frames.frame_at(at).size() > segment_bytes) {
       return fail(ErrorCode::invalid_argument, "payload-size",
                   "the frame is larger than a segment");
     }
   }
-  VARVE_TRY(make_space(frame_bytes));
-  VARVE_TRY(queue.submit(items));
-  if (items.empty()) {
-    return {};
+  return {};
+}
+
+Result<void> Journal::Impl::submit(Item& item) {
+  VARVE_TRY(writer_guard.check());
+  VARVE_TRY(check_sizes(item));
+  VARVE_TRY(make_space(item.frames.bytes().size()));
+  if (item.frames.count() != 0) {
+    VARVE_TRY(queue.submit(item));
   }
-  return outcome_of(items.front());
+  return outcome_of(item);
 }
 
 Result<Appended> Journal::Impl::append(base::ByteSpan payload) {
   // Compressed by the caller's own thread, outside of the queue.
-  thread_local base::Bytes frame;
+  thread_local FrameBatch frame;
   frame.clear();
   VARVE_TRY(make_frame(payload, frame));
-  Item item{frame, options.sync_each, {}, 0};
+  Position position;
+  Item item{.frames = frame,
+            .durable = options.sync_each,
+            .payloads = {&payload, 1},
+            .positions = {&position, 1}};
   if (!item.durable && options.buffer_bytes != 0) {
     // A frame that waits in memory needs no company: the queue would take longer than the copying.
     Item* const alone = &item;
-    VARVE_TRY(make_space(frame.size()));
+    VARVE_TRY(make_space(frame.bytes().size()));
     VARVE_TRY(commit({&alone, 1}));
     VARVE_TRY(outcome_of(item));
   } else {
-    VARVE_TRY(submit(std::span(&item, 1)));
+    VARVE_TRY(submit(item));
   }
-  return Appended{item.position.offset, item.seq, item.position};
+  return Appended{position.offset, item.seq, position};
 }
 
 Result<std::vector<Position>> Journal::Impl::append_all(
     std::span<const base::ByteSpan> payload_list, bool durable, FirstNumber* first) {
-  std::vector<base::Bytes> frames(payload_list.size());
-  for (std::size_t i = 0; i < payload_list.size(); ++i) {
-    VARVE_TRY(make_frame(payload_list[i], frames[i]));
+  std::uint64_t most_bytes = 0;
+  for (const base::ByteSpan payload : payload_list) {
+    most_bytes += k_header_bytes + payload.size();
   }
-  return append_frames(frames, durable, first);
+  FrameBatch frames;
+  frames.reserve(std::min<std::uint64_t>(most_bytes, k_max_frame_bytes));
+  std::vector<Position> positions(payload_list.size());  // before the commit, since it may throw
+  Item item{.frames = frames,
+            .durable = durable,
+            .is_atomic = options.standalone && payload_list.size() > 1,
+            .first = first,
+            .payloads = payload_list,
+            .positions = positions};
+  for (const base::ByteSpan payload : payload_list) {
+    VARVE_TRY(make_frame(payload, frames));
+  }
+  VARVE_TRY(submit(item));
+  return positions;
 }
 
-Result<std::vector<Position>> Journal::Impl::append_frames(std::span<const base::Bytes> frames,
-                                                           bool durable, FirstNumber* first) {
-  std::vector<Item> items;
-  items.reserve(frames.size());
-  for (const base::Bytes& frame : frames) {
-    items.push_back({frame, durable, {}, 0, first});
-  }
-  std::vector<Position> positions(items.size());  // before the commit, since it may throw
-  VARVE_TRY(submit(items));
-  std::ranges::transform(items, positions.begin(), &Item::position);
-  return positions;
+Result<void> Journal::Impl::append_frames(FrameBatch& frames, bool durable) {
+  Item item{.frames = frames, .durable = durable};
+  return submit(item);
 }
 
 Result<std::uint64_t> Journal::Impl::append_numbered(std::span<const base::ByteSpan> payload_list,

@@ -76,12 +76,14 @@ class Journal::Impl {
   };
   // What one caller brings to the queue.
   struct Item {
-    base::ByteSpan frame;  // as append_frame() makes it
+    FrameBatch& frames;
     bool durable = false;
-    Position position;
-    std::uint32_t seq = 0;
-    FirstNumber* first = nullptr;  // shared by the items of one call
-    // Why nothing of its batch was written. That leaves the journal usable.
+    bool is_atomic = false;
+    FirstNumber* first = nullptr;
+    std::span<const base::ByteSpan> payloads = {};  // for `own_reader`; may be empty
+    std::span<Position> positions = {};             // one for each frame, or none
+    std::uint32_t seq = 0;                          // of the first frame
+    // Why none of its frames was written. That leaves the journal usable.
     std::shared_ptr<const Error> refusal = {};
   };
 
@@ -102,15 +104,14 @@ class Journal::Impl {
   // buffered.
   void read_own_records();
   Result<void> check_payload(base::ByteSpan payload) const;
-  // Checks a payload, encrypts it if the store has a master key, and appends its frame to `frame`.
-  Result<void> make_frame(base::ByteSpan payload, base::Bytes& frame) const;
+  // Checks a payload, encrypts it if the store has a master key, and adds its frame to `frames`.
+  Result<void> make_frame(base::ByteSpan payload, FrameBatch& frames) const;
   Result<Appended> append(base::ByteSpan payload);
-  // `first` must be null unless `counted` is set.
+  // In a standalone log, all or nothing. `first` must be null unless `counted` is set.
   Result<std::vector<Position>> append_all(std::span<const base::ByteSpan> payloads, bool durable,
                                            FirstNumber* first = nullptr);
-  // The same for frames from make_frame().
-  Result<std::vector<Position>> append_frames(std::span<const base::Bytes> frames, bool durable,
-                                              FirstNumber* first = nullptr);
+  // Appends any number of frames from make_frame(). A crash may keep only the first ones.
+  Result<void> append_frames(FrameBatch& frames, bool durable);
   // As Journal::append_numbered(). If the first record would not get the number `expected`, it
   // appends nothing and fails with "unexpected-number", which does not poison the journal.
   Result<std::uint64_t> append_numbered(std::span<const base::ByteSpan> payload_list,
@@ -209,8 +210,10 @@ class Journal::Impl {
   Result<void> commit(std::span<Item* const> batch);
   Result<void> sync_for(std::span<Result<void>* const> callers);
   Result<void> prepare_commit(std::span<Item* const> batch) VARVE_REQUIRES(tail_mutex);
-  void count_frame(const Item& item, LogPlace place) VARVE_REQUIRES(tail_mutex);
-  Result<void> submit(std::span<Item> items);
+  Result<void> add_frames(Item& item) VARVE_REQUIRES(tail_mutex);
+  void count_frame(const FrameHeader& header, LogPlace place) VARVE_REQUIRES(tail_mutex);
+  Result<void> check_sizes(const Item& item) const;
+  Result<void> submit(Item& item);
   // Reserves disk space before frames enter the queue, where a failure would poison the journal.
   Result<void> make_space(std::uint64_t frame_bytes);
   void grow_reserve(std::uint64_t log_bytes);

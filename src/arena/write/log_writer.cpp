@@ -251,21 +251,34 @@ Result<void> LogWriter::write_pending() {
   if (pending_.empty()) {
     return {};
   }
+  append_marker(pending_);
+  auto written = write_frames(pending_);
+  pending_.resize(written ? 0 : pending_.size() - k_header_bytes);
+  return written;
+}
+
+Result<void> LogWriter::write_frames(base::ByteSpan frames_and_marker) {
   // Without a valid note, opening recognises the remains of only one unsynced write.
   if (dirty_ && committed_end_ && std::exchange(is_new_note_, false)) {
     VARVE_TRY(committed_end_->sync());
   }
-  const std::uint64_t end = base_ + pending_.size();
+  base::ByteSpan bytes = frames_and_marker.first(frames_and_marker.size() - k_header_bytes);
+  const std::uint64_t end = base_ + bytes.size();
   VARVE_TRY(grow(end));
   VARVE_TRY(fill_ahead(end));
   if (end + k_header_bytes <= file_bytes_) {
-    append_marker(pending_);
+    bytes = frames_and_marker;
   }
-  VARVE_TRY(file_->write_at(pending_, base_));
+  VARVE_TRY(file_->write_at(bytes, base_));
   dirty_ = true;
   base_ = end;
-  pending_.clear();
   return {};
+}
+
+bool LogWriter::must_end_early(std::uint64_t frame_bytes) const {
+  const bool outgrows_file = omits_holes() && end().offset != 0 &&
+                             end().offset + frame_bytes + k_header_bytes > file_bytes_;
+  return end().offset >= limit_bytes() || outgrows_file;
 }
 
 Result<LogPlace> LogWriter::add(base::ByteSpan frame) { return add(frame, true); }
@@ -276,9 +289,7 @@ Result<LogPlace> LogWriter::add(base::ByteSpan frame, bool may_end_early) {
   if (frame.size() > geometry_.segment_bytes) {
     return fail(ErrorCode::invalid_argument, "payload-size", "the frame is larger than a segment");
   }
-  const bool outgrows_file = omits_holes() && end().offset != 0 &&
-                             end().offset + frame.size() + k_header_bytes > file_bytes_;
-  if (may_end_early && (end().offset >= limit_bytes() || outgrows_file)) {
+  if (may_end_early && must_end_early(frame.size())) {
     VARVE_TRY(roll_over(frame.size()));
   }
   if (frame.size() > geometry_.segment_bytes - end().offset) {
@@ -288,7 +299,34 @@ Result<LogPlace> LogWriter::add(base::ByteSpan frame, bool may_end_early) {
     const LogPlace place = end();
     const std::size_t at = pending_.size();
     pending_.insert(pending_.end(), frame.begin(), frame.end());
-    base::store_le(pending_.data() + at + k_seq_offset, next_seq_++);
+    last_seq_ = seq_of(next_seq_++, std::exchange(next_following_, 0));
+    base::store_le(pending_.data() + at + k_seq_offset, last_seq_);
+    if (pending_.size() >= k_max_pending_bytes) {
+      VARVE_TRY(write_pending());
+    }
+    return place;
+  });
+}
+
+Result<LogPlace> LogWriter::add_batch(FrameBatch& frames) {
+  const std::uint64_t bytes = frames.bytes().size();
+  VARVE_ASSERT(bytes + k_header_bytes <= geometry_.segment_bytes);
+  if (must_end_early(bytes) || bytes + k_header_bytes > geometry_.segment_bytes - end().offset) {
+    VARVE_TRY(roll_over(bytes));
+  }
+  return guarded([&]() -> Result<LogPlace> {
+    const LogPlace place = end();
+    if (place == LogPlace()) {
+      next_seq_ = 0;  // no earlier frame would show the count of a mark that a crash leaves alone
+    }
+    const base::ByteSpan sealed = frames.seal(next_seq_);
+    next_seq_ += static_cast<std::uint32_t>(frames.count());
+    if (bytes >= k_large_write_bytes) {
+      VARVE_TRY(write_pending());
+      VARVE_TRY(write_frames(sealed));
+      return place;
+    }
+    pending_.insert(pending_.end(), frames.bytes().begin(), frames.bytes().end());
     if (pending_.size() >= k_max_pending_bytes) {
       VARVE_TRY(write_pending());
     }

@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "arena/codec/codec.hpp"
+#include "arena/write/frame_batch.hpp"
 #include "base/mutex.hpp"
 #include "io/zero_ahead.hpp"
 #include "varve/arena.hpp"
@@ -21,8 +22,8 @@ struct SegmentShape {
   // rely on the length that they listed, so a published file never shrinks.
   bool without_holes = false;
 
-  // Where a segment ends early after `earlier_bytes` of log, if its first frame has `frame_bytes`;
-  // UINT64_MAX if it is filled.
+  // Where a segment ends early after `earlier_bytes` of log, if its first frame or batch has
+  // `frame_bytes`; UINT64_MAX if it is filled.
   std::uint64_t limit_bytes(std::uint64_t earlier_bytes, std::uint64_t frame_bytes = 0) const;
   // The length of its new file.
   std::uint64_t file_bytes(const Geometry& geometry, std::uint64_t earlier_bytes = 0,
@@ -65,6 +66,9 @@ class LogWriter {
   Result<LogPlace> add(base::ByteSpan frame);
   // The same, but it begins a new segment only if the format has no room for the frame.
   Result<LogPlace> add_in_same_segment(base::ByteSpan frame);
+  // Takes frames that are kept all or not at all: it marks them, and writes them to one segment in
+  // one call. They must leave room there for a marker. Gives where the first will stand.
+  Result<LogPlace> add_batch(FrameBatch& frames);
   // Reserves disk space for so many more bytes of frames, as far as they fit the last segment. A
   // failure poisons nothing.
   Result<void> reserve(std::uint64_t frame_bytes);
@@ -103,6 +107,10 @@ class LogWriter {
   LogPlace end() const { return {segment_, base_ + pending_.size()}; }
   std::uint32_t next_seq() const { return next_seq_; }
   void set_next_seq(std::uint32_t seq) { next_seq_ = seq; }
+  // As the last add() stored it.
+  std::uint32_t last_seq() const { return last_seq_; }
+  // For a copy of a batch: makes the seq of the next add() a mark for so many following frames.
+  void mark_next(std::uint32_t following) { next_following_ = following; }
   // About the size of the log, without the holes of segments that end early.
   std::uint64_t log_bytes() const {
     return (ends_segments_early() ? earlier_bytes_ : geometry_.global_offset(segment_, 0)) +
@@ -135,7 +143,9 @@ class LogWriter {
   Result<void> roll_over(std::uint64_t frame_bytes);
   Result<void> grow(std::uint64_t end);
   Result<void> fill_ahead(std::uint64_t end);
+  bool must_end_early(std::uint64_t frame_bytes) const;
   Result<void> write_pending();
+  Result<void> write_frames(base::ByteSpan frames_and_marker);
   Result<void> record_committed_end(LogPlace durable_end);
   template <class Step>
   auto guarded(Step step) -> decltype(step());
@@ -156,6 +166,8 @@ class LogWriter {
   std::uint64_t first_frame_bytes_ = 0;  // of the last segment, if this writer began it for one
   base::Bytes pending_;
   std::uint32_t next_seq_ = 0;
+  std::uint32_t next_following_ = 0;
+  std::uint32_t last_seq_ = 0;
   std::optional<io::ZeroAhead> ahead_;
   bool is_ahead_paused_ = false;
   bool dirty_ = false;        // written and not synced

@@ -12,6 +12,7 @@
 #include "arena/read/side_files.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "arena/write/journal.hpp"
+#include "arena/write/unfinished_batch.hpp"
 #include "engine/files/caches.hpp"
 #include "io/disk_reserve.hpp"
 
@@ -165,7 +166,13 @@ Result<void> Journal::Impl::write_back(const WriteBackPlan& plan) {
   const std::uint64_t saved_bytes = plan.torn.value_or(plan.behind.value_or(Range{})).length();
   auto applied = use_reserve(*map.store, saved_bytes,
                              [&] { return apply_write_back(map, plan, consent(), environment); });
-  if (!applied) {
+  if (!applied && is_disk_full(applied.error()) && plan.cuts_batch && !plan.cuts_frames) {
+    // Nothing valid follows the batch, so it was never acknowledged. The log must open, since only
+    // its writer can free space.
+    VARVE_TRY(cut_batch(map, plan));
+    actions = {{map.segment_path(map.segments.back()), "clear (no space for a copy)",
+                plan.torn->begin, saved_bytes}};
+  } else if (!applied) {
     if (!recover_only || !is_disk_full(applied.error()) || plan.needs_consent || plan.cuts_frames ||
         !(plan.torn || plan.behind)) {
       return applied;

@@ -30,12 +30,12 @@ struct TailHandler : ScratchHandler {
   using ScratchHandler::ScratchHandler;
   struct Output {};
   std::uint64_t frames = 0;
-  std::uint32_t largest_seq = 0;
+  LargestSeq largest_seq;
 
   bool wants_payloads() const { return false; }
   Result<bool> deliver(Output&, std::span<const PlannedFrame> planned) {
     for (const PlannedFrame& frame : planned) {
-      largest_seq = std::max(largest_seq, frame.header.seq);
+      largest_seq.add(frame.header.seq);
     }
     frames += planned.size();
     return true;
@@ -97,10 +97,15 @@ Result<TailState> examine_tail(const SegmentImage& image, const WalkOptions& opt
     state.passed_damage = first.kind == UnitKind::frame || first.kind == UnitKind::marker;
   }
   if (state.passed_damage) {
-    handler.largest_seq +=
-        static_cast<std::uint32_t>(start.ordinal - std::max<std::uint64_t>(handler.frames, 1));
+    const std::uint64_t passed = start.ordinal - std::max<std::uint64_t>(handler.frames, 1);
+    // The last seq before the damage may be a mark, and those after it need no estimate.
+    const std::uint32_t estimate = handler.largest_seq.value() + static_cast<std::uint32_t>(passed);
+    handler.largest_seq = {};
     handler.frames = start.ordinal;
     VARVE_ASSIGN(end, walk_from(start.place.offset));
+    if (handler.frames == start.ordinal) {
+      handler.largest_seq.add(estimate);
+    }
   }
   if (damage && damage->kind != Damage::Kind::torn) {
     state.waived = refusal(image, *damage);
@@ -111,7 +116,7 @@ Result<TailState> examine_tail(const SegmentImage& image, const WalkOptions& opt
   }
   state.frames = handler.frames;
   state.end = end.offset;
-  state.next_seq = handler.frames == 0 ? 0 : handler.largest_seq + 1;
+  state.next_seq = handler.frames == 0 ? 0 : handler.largest_seq.value() + 1;
   switch (end.kind) {
     case SegmentEnd::Kind::marker:
       state.kind = TailState::Kind::marker;

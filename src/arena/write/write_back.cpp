@@ -7,6 +7,7 @@
 #include <string>
 
 #include "arena/log/losses.hpp"
+#include "arena/write/unfinished_batch.hpp"
 #include "base/checksum.hpp"
 #include "base/format.hpp"
 #include "base/text_coding.hpp"
@@ -249,6 +250,9 @@ Result<WriteBackPlan> plan_write_back(const StoreMap& map, const WalkOptions& op
   if (broken == BrokenTail::cut) {
     VARVE_TRY(allow_cut(map, *image, plan));
   }
+  if (broken == BrokenTail::refuse || !plan.needs_consent) {
+    VARVE_TRY(plan_batch_cut(map, *image, plan));
+  }
   return plan;
 }
 
@@ -279,6 +283,9 @@ Result<void> apply_write_back(const StoreMap& map, const WriteBackPlan& plan, Co
   }
   for (const WriteBackPlan::Extension& extension : plan.extensions) {
     VARVE_TRY(extend(map, extension));
+  }
+  if (plan.cuts_batch) {
+    return cut_batch(map, plan);
   }
   const auto cleared = range_to_clear(plan, consent);
   if (!plan.torn && !cleared) {

@@ -35,6 +35,7 @@ struct WriteBackPlan {
   bool needs_consent = false;
   std::optional<Proof> frame_behind;
   bool cuts_frames = false;  // by BrokenTail::cut, `torn` or `behind` may contain valid frames
+  bool cuts_batch = false;   // `torn` begins with the valid frames of an unfinished batch
 
   bool empty() const { return extensions.empty() && !torn && !behind; }
 };

@@ -27,6 +27,8 @@ SalvagedPlaces::SalvagedPlaces(const StoreMap& map, const std::vector<PlaceFile>
       continue;  // its error must outlast the salvage
     }
     Consumer& consumer = consumers_.emplace_back(Consumer{file.name, file.path()});
+    consumer.was_moved_back =
+        file.saved->fence != file.fence->serial && file.fence->ceiling < file.saved->number;
     if (number <= first) {
       consumer.is_settled = true;
     } else if (file.saved->truncations > truncations_of(map.live_name).count()) {
@@ -140,13 +142,15 @@ void SalvagedPlaces::finish() {
 void SalvagedPlaces::state_consequences(SalvageReport& report) const {
   Json::Array doubtful;
   std::uint64_t most = 0;
+  std::uint64_t exact = 0;
   for (const Consumer& consumer : consumers_) {
     if (consumer.repeats != 0) {
       doubtful.emplace_back(consumer.name);
       most = std::max(most, consumer.repeats);
+    } else if (!consumer.was_moved_back) {
+      ++exact;
     }
   }
-  const std::uint64_t exact = consumers_.size() - doubtful.size();
   if (!doubtful.empty()) {
     std::string message =
         base::format("the position of {} is in doubt, so {} repeats up to {}",
@@ -162,7 +166,7 @@ void SalvagedPlaces::state_consequences(SalvageReport& report) const {
         report, model::consequence_of(
                     "consumers_stay", model::Bound::exact, exact,
                     base::format("each {}consumer keeps its position among the surviving records",
-                                 most != 0 ? "other " : "")));
+                                 exact != consumers_.size() ? "other " : "")));
   }
 }
 

@@ -48,6 +48,7 @@ class SalvagedPlaces {
     std::uint64_t ordinal = 0;     // in the old log, of the next record to take
     std::uint64_t crc_before = 0;  // 0 if unknown
     bool is_settled = false;
+    bool was_moved_back = false;  // by a fence, as for an unproven fill
     // How many kept records it passes, the CRC of the last, and how many others it may have taken.
     std::uint64_t passed = 0;
     std::uint64_t passed_crc = 0;

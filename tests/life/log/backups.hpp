@@ -82,6 +82,9 @@ class LogKeeper {
   void become(const LogModel& copy) {
     log_ = copy;
     log_.durable_end = log_.crashed ? log_.durable_end : log_.end;
+    if (log_.healthy() && !log_.crashed) {
+      log_.noted_end = log_.end;
+    }
     life_.note_outcome("restored");
     consumer_.allow_repeats();
     now_.nightly.note_loss();

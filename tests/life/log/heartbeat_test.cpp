@@ -210,10 +210,11 @@ class HeartbeatLife final : public ProductLife {
       const std::uint64_t place =
           number_at(info, "detail.consumers." + name + ".place").value_or(0);
       for (const auto& [number, order] : foreign) {
-        if (number < place && taken_[name].insert(order).second) {
-          VARVE_RULE(told_beforehand, meet_known_failure("consumer past an unproven fill"),
-                     std::format("{} skips {}\n{}", name, order, done.text()));
-        }
+        VARVE_RULE(told_beforehand, number >= place || taken_[name].contains(order),
+                   std::format("{} skips {}\n{}", name, order, done.text()));
+      }
+      if (!foreign.empty() && done.says("first unproven record")) {
+        note("consumer before an unproven fill");
       }
     }
   }

@@ -114,8 +114,6 @@ class LogOperator {
     } else if (run.end == RepairRun::End::repaired) {
       readers_.close();
       now_.find_hurt();
-      // It has lowered committed_end, so the writer will not repeat the warning.
-      log_.noted_end = run.claims_no_harm() ? log_.noted_end : 0;
     }
     const std::string bytes = now_.segments_in(now_.live_directory());
     const std::vector<std::uint64_t> lost = old.visible_losses();
@@ -216,14 +214,10 @@ class LogOperator {
     life_.tell(base::join(command, " "));
     Printed::Command rehearsal = command;
     rehearsal.push_back("--dry-run");
-    const Printed announced = consumer_.after_rewind(rehearsal);
+    consumer_.after_rewind(rehearsal);
     const Printed done = life_.varve(command);
     VARVE_RULE(repair_works, done.exit_code == 0, verified.text() + '\n' + done.text());
     life_.note_outcome("recovered");
-    // It has lowered committed_end, so the writer will not repeat the warning.
-    if (announced.says("durable records were lost")) {
-      log_.noted_end = 0;
-    }
     readers_.close();
   }
 
@@ -280,7 +274,7 @@ class LogOperator {
     while (const auto record = must(reader->read_number(log_.end), "reading the salvaged log")) {
       kept.insert(log_.records[log_.end++] = base::as_text(record->payload));
     }
-    log_.durable_end = log_.end;
+    log_.durable_end = log_.noted_end = log_.end;
     log_.damages = 1;  // until the writer has opened it
     for (const auto& [number, payload] : old.records) {
       VARVE_RULE(repair_works,

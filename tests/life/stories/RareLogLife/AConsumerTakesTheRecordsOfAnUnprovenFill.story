@@ -1,7 +1,7 @@
 life log with repeated records
 seed 6250884
 operator verify
-shows known failure: consumer past an unproven fill
+shows consumer before an unproven fill
 0 append
 3 append
 4 backup

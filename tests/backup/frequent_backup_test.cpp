@@ -26,10 +26,10 @@ TEST(DailyBackups, OnlyDaysWithAVerifiedBackupCount) {
          {std::pair{true, 9}, {false, 8}, {false, 5}, {true, 5}, {true, 5}, {true, 9}, {true, 1}}) {
       backups.push_back({.verified = verified, .day = day});
     }
-    store::mark_daily(backups, days, today);
+    store::mark_periods(backups, &store::BackupFacts::day, days, today);
     std::string out;
     for (const store::BackupFacts& facts : backups) {
-      out += facts.is_daily ? 'x' : '-';
+      out += facts.is_last_of_period ? 'x' : '-';
     }
     return out;
   };

@@ -13,6 +13,7 @@
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/continuation.hpp"
 #include "engine/backup/earlier_backup.hpp"
+#include "engine/backup/report_warning.hpp"
 #include "engine/files/staging_directory.hpp"
 #include "engine/replace/event_journal.hpp"
 #include "io/access.hpp"
@@ -314,6 +315,28 @@ Result<std::vector<CataloguedFile>> copy_and_publish(io::FileSystem& files, Copy
   return copied;
 }
 
+// File systems such as exFAT ignore the modes of new files, and take them from the mount's options.
+bool is_open_to_other_users(io::FileSystem& files, const std::string& backup) {
+  const auto grants = [&files](const std::string& path, std::uint32_t mode_bits) {
+    const auto found = files.identity_of(path);
+    return !found || (found->mode & mode_bits) != 0;
+  };
+  constexpr std::uint32_t k_read_by_others = 044;
+  constexpr std::uint32_t k_search_by_others = 011;
+  const auto catalogue = files.identity_of(io::join(backup, k_backup_catalogue_name));
+  if (!catalogue || (catalogue->mode & k_read_by_others) == 0) {
+    return false;
+  }
+  for (std::string path = absolute_origin(files, backup); grants(path, k_search_by_others);) {
+    std::string parent = io::split_path(path).parent;
+    if (parent == path) {
+      return true;
+    }
+    path = std::move(parent);
+  }
+  return false;
+}
+
 Result<Sharing> open_sharing(io::FileSystem& files, const CopyRequest& request,
                              const WriteRequest& write, io::Environment& environment,
                              Json& detail) {
@@ -442,6 +465,11 @@ Result<WriteReport> copy_with_catalogue(io::FileSystem& files, CopyRequest reque
                  copy_and_publish(files, request, sharing, write, environment, omissions));
     for (const CataloguedFile& file : copied) {
       report.actions.push_back({file.path, file.how, 0, file.bytes});
+    }
+    if (is_open_to_other_users(files, request.target)) {
+      add_warning(report,
+                  "other users of this machine can read the backup and any keys in it, because its "
+                  "file system ignores permissions; mount that with umask=077, or use another one");
     }
     if (!sharing.reusable.obstacle.empty()) {
       report.detail.set("note",

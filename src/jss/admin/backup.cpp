@@ -8,6 +8,7 @@
 
 #include "base/reasons.hpp"
 #include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/report_warning.hpp"
 #include "io/join.hpp"
 #include "jss/admin/backup_reuse.hpp"
 #include "jss/codec/encode.hpp"
@@ -236,8 +237,7 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
     VARVE_ASSIGN(WriteReport report, model::copy_with_catalogue(files, std::move(copy), request));
     if (const auto source = files.open_directory(path);
         source && server_of_archive(files, **source)) {
-      report.detail.set("warning",
-                        "the server cannot resume from this; back up its data directory");
+      model::add_warning(report, "the server cannot resume from this; back up its data directory");
     }
     return report;
   });

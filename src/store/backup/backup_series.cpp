@@ -13,6 +13,7 @@
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/hashing_files.hpp"
 #include "engine/backup/intent.hpp"
+#include "engine/backup/report_warning.hpp"
 #include "engine/files/staging_directory.hpp"
 #include "engine/function_sink.hpp"
 #include "engine/replace/event_journal.hpp"
@@ -29,7 +30,7 @@ namespace varve::store {
 
 namespace {
 
-constexpr const char* k_unverified_reason = "backup-unverified";
+constexpr const char* k_overtaken_reason = "backup-overtaken";  // no caller gets it
 constexpr std::string_view k_newer_text =
     "This backup is intact, but has data that the Varve which made it does not understand.\n";
 
@@ -45,14 +46,14 @@ class SeriesBackup {
              request.environment != nullptr ? *request.environment : io::system_environment()},
         origin_(model::absolute_origin(files, path)),
         stem_(model::copy_name(origin_)) {
-    if (series.keep_daily && !series.keep_last) {
+    if (series.thins_by_age() && !series.keep_last) {
       run_.series.keep_last = 1;
     }
   }
 
   Result<WriteReport> run() {
-    constexpr int k_max_attempts = 10;  // a third is needed only after a tie in publish()
-    VARVE_ENSURE(run_.series.keep_last != 0U && run_.series.keep_daily != 0U);
+    VARVE_ENSURE(run_.series.keep_last != 0U && run_.series.keep_daily != 0U &&
+                 run_.series.keep_slots != 0U);
     const std::string& directory = run_.series.directory;
     // A missing parent may be a disk that is not mounted.
     VARVE_TRY(run_.files.open_directory(io::split_path(directory).parent));
@@ -62,25 +63,28 @@ class SeriesBackup {
       return run_.format.backup(run_.files, run_.path, directory, first);
     }
     VARVE_ASSIGN(run_.home, run_.files.make_directories(directory));
-    for (int attempt = 0; attempt < k_max_attempts; ++attempt) {
+    VARVE_TRY(list());
+    if (run_.request.dry_run) {
+      return plan_backup();
+    }
+    const std::uint64_t first_number = number_;
+    for (;;) {
+      Result<WriteReport> report = add_backup();
+      // The other run may also have pruned the backup from which this one was to take its files.
+      if (report || is_published_ ||
+          (report.error().reason != k_overtaken_reason && is_overtaken() != true)) {
+        return report;
+      }
       VARVE_TRY(list());
-      // Its run has seen the first rival's backup, so it has started after this one.
-      if (first_rival_ && !run_.earlier.empty() && is_rival(run_.earlier.front(), *first_rival_)) {
+      // Its run has seen a backup that this one had not, so it has started later.
+      if (!run_.earlier.empty() && run_.earlier.front().number > first_number &&
+          is_of_this_store(run_.earlier.front())) {
         return report_of_later_run(run_.earlier.front());
       }
-      VARVE_ASSIGN(auto report, run_.request.dry_run ? plan_backup() : add_backup());
-      if (report) {
-        return *std::move(report);
-      }
     }
-    return fail(ErrorCode::locked, reasons::k_changed,
-                "other runs keep adding backups of this store; run the backup again", directory);
   }
 
  private:
-  // Nullopt if another run has added a backup first.
-  using Attempt = Result<std::optional<WriteReport>>;
-
   // Whether the backup was made from the store's path.
   bool is_own(const SeriesEntry& entry) const {
     // The path may name the log's directory inside the store that is copied.
@@ -94,9 +98,9 @@ class SeriesBackup {
   Result<void> list() {
     VARVE_ASSIGN(auto entries, list_series(run_.files, run_.series.directory));
     std::erase_if(entries, [&](const SeriesEntry& entry) { return entry.stem != stem_; });
-    last_number_ = entries.empty() ? 0 : entries.front().number;
-    name_ = base::format("{}-{:06}-{}", stem_, last_number_ + 1,
-                         model::time_in_name(run_.environment.now_us()));
+    number_ = entries.empty() ? 1 : entries.front().number + 1;
+    name_ =
+        base::format("{}-{:06}-{}", stem_, number_, model::time_in_name(run_.environment.now_us()));
     run_.earlier.clear();
     for (SeriesEntry& entry : entries) {
       if (is_own(entry)) {
@@ -113,10 +117,9 @@ class SeriesBackup {
     return {};
   }
 
-  // Whether another run has added this backup of the store after the number `last`. Another host's
-  // store at the same path has none of its records.
-  bool is_rival(const SeriesEntry& entry, std::uint64_t last) const {
-    if (entry.number <= last || !is_own(entry)) {
+  // Another host's store at the same path has none of this one's records.
+  bool is_of_this_store(const SeriesEntry& entry) const {
+    if (!is_own(entry)) {
       return false;
     }
     // A purge may have replaced the file that this run has copied, so only the present one counts.
@@ -126,18 +129,14 @@ class SeriesBackup {
     return !now || !entry.seen.coexisted_with({now->birth, now_us});
   }
 
-  // Whether there is a rival since list(). `published` is this run's own backup, if it has a name.
-  // Only a rival with the same number counts then, since later ones have seen it.
-  Result<bool> is_overtaken(const std::string& published = {}) {
-    VARVE_ASSIGN(const auto entries, list_series(run_.files, run_.series.directory, last_number_));
-    const auto rival = std::ranges::find_if(entries, [&](const SeriesEntry& entry) {
-      return is_rival(entry, last_number_) &&
-             (published.empty() || (entry.number == last_number_ + 1 && entry.name != published));
+  // Whether another run has added a backup of the store since list(). Once this run's own is
+  // `published`, the higher numbers have been taken after it, and do not count.
+  Result<bool> is_overtaken(const std::string& published = {}) const {
+    VARVE_ASSIGN(const auto added, list_series(run_.files, run_.series.directory, number_ - 1));
+    return std::ranges::any_of(added, [&](const SeriesEntry& entry) {
+      return (published.empty() || (entry.number == number_ && entry.name != published)) &&
+             is_of_this_store(entry);
     });
-    if (rival != entries.end() && !first_rival_) {
-      first_rival_ = rival->number;
-    }
-    return rival != entries.end();
   }
 
   Result<WriteReport> report_of_later_run(const SeriesEntry& entry) const {
@@ -154,7 +153,7 @@ class SeriesBackup {
     return report;
   }
 
-  Attempt plan_backup() {
+  Result<WriteReport> plan_backup() {
     VARVE_ASSIGN(WriteReport report, copy(run_.place_of(name_)));
     SparedParts parts(run_.format, run_.files, run_.open_options(),
                       store_path(run_.files, run_.path));
@@ -162,7 +161,7 @@ class SeriesBackup {
     return report;
   }
 
-  Attempt add_backup() {
+  Result<WriteReport> add_backup() {
     const auto stuck = model::StagingDirectory::clear_abandoned_with(
         run_.files, run_.series.directory, model::k_staged_backup);
     // Two runs can start within one second, and must not clear each other's directory.
@@ -179,8 +178,7 @@ class SeriesBackup {
       if (report.error().path.starts_with(staging->path())) {  // which is about to be removed
         report.error().path = run_.series.directory;
       }
-      // A rival may have pruned the backup from which this one was to take its files.
-      return is_overtaken() == true ? Attempt(std::nullopt) : std::unexpected(report.error());
+      return report;
     }
     SparedParts parts(
         run_.format, run_.files, run_.open_options(),
@@ -192,10 +190,8 @@ class SeriesBackup {
       VARVE_TRY(mark_if_newer(staged, verdict));
     }
     const std::string name = verified ? name_ : name_ + std::string(model::k_unverified_suffix);
-    VARVE_ASSIGN(const bool is_published, publish(*folder, name));
-    if (!is_published) {
-      return std::nullopt;
-    }
+    VARVE_TRY(publish(*folder, name));
+    is_published_ = true;
     staging.reset();
     if (!verified) {
       return give_up(std::move(verified).error(), staged, run_.place_of(name), verdict);
@@ -205,28 +201,29 @@ class SeriesBackup {
     }
     parts.end_verification();
     VARVE_TRY(prune(run_.place_of(name), parts, *report));
-    return *std::move(report);
+    return report;
   }
 
-  // Moves the new backup out of `folder`. False, with the backup still there, if it has a rival.
-  Result<bool> publish(io::Directory& folder, const std::string& name) {
-    VARVE_ASSIGN(const bool is_late, is_overtaken());
-    if (is_late) {
-      return false;
+  Result<void> require_own_number(const std::string& published = {}) const {
+    VARVE_ASSIGN(const bool is_taken, is_overtaken(published));
+    if (is_taken) {
+      return fail(ErrorCode::locked, k_overtaken_reason, {});
     }
-    if (const auto moved = folder.rename_no_replace(name_, *run_.home, name); !moved) {
-      return moved.error().system_errno == EEXIST && is_overtaken() == true
-                 ? Result<bool>(false)
-                 : std::unexpected(moved.error());
-    }
-    // Two runs may have passed the first check together, and at least one of them sees that here.
-    VARVE_ASSIGN(const bool is_tied, is_overtaken(name));
-    if (is_tied) {
+    return {};
+  }
+
+  // Moves the new backup out of `folder`, unless another run has taken its number.
+  Result<void> publish(io::Directory& folder, const std::string& name) {
+    VARVE_TRY(require_own_number());
+    VARVE_TRY(folder.rename_no_replace(name_, *run_.home, name));
+    // Two runs can pass the check above together, but the later one then sees both names.
+    Result<void> kept = require_own_number(name);
+    if (!kept) {
       VARVE_TRY(run_.home->rename(name, folder, name_));
     }
     VARVE_TRY(run_.home->sync());
     VARVE_TRY(folder.sync());  // or a crash could leave it under its staging name too
-    return !is_tied;
+    return kept;
   }
 
   Result<WriteReport> copy(const std::string& target) const {
@@ -249,10 +246,15 @@ class SeriesBackup {
   // `findings` is `verdict`, or passes its findings on to it.
   Result<void> verify(const std::string& place, FindingSink& findings,
                       const BackupVerdict& verdict) const {
-    // A queue's jobs, a document's value and the places of a log's consumers take a further pass.
-    const bool is_read_again = !run_.format.descriptor().repair.lists_gaps;
-    model::HashingFiles hashing(run_.files.anchored(),
-                                is_read_again ? run_.request.max_memory_bytes / 4 : 0);
+    // A queue's jobs and a document's value take a further pass. So do the places of a log's
+    // consumers, but that one only counts headers, and is not worth much memory.
+    constexpr std::uint64_t k_max_kept_log_bytes = 16 << 20;
+    const model::RepairTraits traits = run_.format.descriptor().repair;
+    std::uint64_t kept_bytes = traits.lists_gaps ? 0 : run_.request.max_memory_bytes / 4;
+    if (traits.counts_records()) {
+      kept_bytes = std::min(kept_bytes, k_max_kept_log_bytes);
+    }
+    model::HashingFiles hashing(run_.files.anchored(), kept_bytes);
     VARVE_ASSIGN(const auto view, open_view(run_.format, hashing, store_path(run_.files, place),
                                             run_.open_options()));
     VerifyRequest whole;
@@ -292,7 +294,7 @@ class SeriesBackup {
 
   // Returns the message for the new backup at `place`, which does not verify.
   std::string thin_after(const std::string& place) const {
-    const bool thins = run_.series.keep_daily.has_value();
+    const bool thins = run_.series.thins_by_age();
     std::string message = base::format(
         "the new backup does not verify, so no {} one was removed; run `varve verify` on it and "
         "on the store",
@@ -374,8 +376,8 @@ class SeriesBackup {
       warnings.push_back("the backups that were made from " + former_origin_ +
                          " are never removed, because the store has another path now");
     }
-    if (!warnings.empty()) {
-      report.detail.set("warning", base::join(warnings, "; "));
+    for (const std::string& warning : warnings) {
+      model::add_warning(report, warning);
     }
     return {};
   }
@@ -383,10 +385,9 @@ class SeriesBackup {
   SeriesRun run_;
   std::string origin_;
   std::string stem_;
-  std::uint64_t last_number_ = 0;
-  std::string name_;  // of the new backup, if it verifies
-  std::optional<std::uint64_t>
-      first_rival_;            // the number of the first backup that overtook this run
+  std::uint64_t number_ = 0;  // of the new backup
+  std::string name_;          // of the new backup, if it verifies
+  bool is_published_ = false;
   std::string former_origin_;  // of backups of this name whose store is no longer there
 };
 

@@ -12,11 +12,13 @@
 // 5. Remove those that the plan allows. Each first moves into a staging directory, so that no crash
 //    leaves half a backup under its name.
 //
-// Runs may overlap, and take no lock, so one that hangs delays no other. Nothing shows which of two
-// overlapping copies is the later one. A run therefore starts again at step 1 if another has added
-// a backup meanwhile. If a third follows that one, it has all that this run was asked to copy.
+// Runs may overlap, and take no lock, so one that hangs delays no other. They have one rule: a copy
+// is published only under the number that was next when it began, so that a higher number always
+// means newer data. A run whose number was taken starts again, unless a run that started after it
+// has meanwhile made the backup that it was asked for.
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
 #include <vector>
@@ -32,6 +34,8 @@ inline constexpr std::string_view k_accepted_name = "varve-accepted";  // the lo
 inline constexpr std::string_view k_checked_name = "varve-checked";    // only its age keeps it
 // The note of step 3 in a backup that has data of a later release.
 inline constexpr std::string_view k_newer_name = "varve-newer";
+
+inline constexpr const char* k_unverified_reason = "backup-unverified";
 
 struct SeriesEntry {
   std::string name;
@@ -55,10 +59,15 @@ Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::s
 // `later`, in the same directory, was made.
 bool has_unaccepted_loss(io::FileSystem& files, const SeriesEntry& older, const std::string& later);
 
+inline constexpr std::chrono::minutes k_backup_slot{5};
+
 struct BackupSeries {
   std::string directory;                         // created if its parent exists
   std::optional<std::uint64_t> keep_last;        // at least 1; unset: all, or 1 with the next
-  std::optional<std::uint64_t> keep_daily = {};  // at least 1; see mark_daily()
+  std::optional<std::uint64_t> keep_daily = {};  // at least 1; see mark_periods()
+  std::optional<std::uint64_t> keep_slots = {};  // the same for slots of k_backup_slot
+
+  bool thins_by_age() const { return keep_daily || keep_slots; }
 };
 
 // Errors: those of Format::backup(), and ErrorCode::damaged or unsupported if the new backup does

@@ -39,7 +39,7 @@ BackupFate fate_of(const BackupFacts& facts, bool is_due) {
   if (facts.is_last_understood) {
     return BackupFate::last_understood;
   }
-  return facts.is_daily ? BackupFate::daily : BackupFate::remove;
+  return facts.is_last_of_period ? BackupFate::periodic : BackupFate::remove;
 }
 
 }  // namespace
@@ -53,14 +53,16 @@ std::size_t first_due(std::span<const BackupFacts> backups,
   return at;
 }
 
-void mark_daily(std::span<BackupFacts> backups, std::uint64_t days,
-                std::optional<std::int64_t> today) {
+void mark_periods(std::span<BackupFacts> backups, std::int64_t BackupFacts::* period,
+                  std::uint64_t count, std::optional<std::int64_t> current) {
   std::set<std::int64_t> seen;
-  if (today) {
-    seen.insert(*today);
+  if (current) {
+    seen.insert(*current);
   }
   for (BackupFacts& facts : backups) {
-    facts.is_daily = facts.verified && seen.size() < days && seen.insert(facts.day).second;
+    if (facts.verified && seen.size() < count && seen.insert(facts.*period).second) {
+      facts.is_last_of_period = true;
+    }
   }
 }
 
@@ -79,7 +81,7 @@ bool is_superseded(BackupFacts facts) {
     facts.use = BackupFacts::Use::unused;
   }
   const BackupFate fate = fate_of(facts, true);
-  return fate == BackupFate::remove || fate == BackupFate::daily ||
+  return fate == BackupFate::remove || fate == BackupFate::periodic ||
          fate == BackupFate::last_understood;
 }
 

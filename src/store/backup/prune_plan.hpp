@@ -36,14 +36,15 @@ struct BackupFacts {
   // It is the newest verified backup that has no data of a later release, and later ones have some.
   bool is_last_understood = false;
 
-  std::int64_t day = 0;   // on which it was made, in UTC
-  bool is_daily = false;  // see mark_daily()
+  std::int64_t day = 0;            // on which it was made, in UTC
+  std::int64_t slot = 0;           // the five minutes in which it was made
+  bool is_last_of_period = false;  // see mark_periods()
 };
 
 enum class BackupFate : std::uint8_t {
   recent,              // one of the newest, and nothing is wrong
   remove,              // due, and later backups have all that was not removed on purpose
-  daily,               // as `remove`, but it is the last of its day
+  periodic,            // as `remove`, but it is the last of its day or slot
   last_understood,     // as `remove`, but see BackupFacts::is_last_understood
   in_use,              // due, but see BackupFacts::use
   unchecked,           // a check has failed, or was not made
@@ -67,10 +68,10 @@ constexpr bool is_held(BackupFate fate, const BackupFacts& facts) {
 // one counts towards `keep_last`.
 std::size_t first_due(std::span<const BackupFacts> backups, std::optional<std::uint64_t> keep_last);
 
-// Marks the last verified backup of each of the newest `days` days that have one. `today` is the
-// day of the new backup, if there is one, which is then the last of that day.
-void mark_daily(std::span<BackupFacts> backups, std::uint64_t days,
-                std::optional<std::int64_t> today);
+// Marks the last verified backup of each of the newest `count` days or slots that have one.
+// `current` is the period of the new backup, if there is one, which is then the last of it.
+void mark_periods(std::span<BackupFacts> backups, std::int64_t BackupFacts::* period,
+                  std::uint64_t count, std::optional<std::int64_t> current);
 
 std::vector<BackupFate> plan_pruning(std::span<const BackupFacts> backups,
                                      std::optional<std::uint64_t> keep_last);

@@ -42,19 +42,28 @@ std::int64_t utc_day_of(std::uint64_t time_us) {
   return static_cast<std::int64_t>(time_us / k_day_us);
 }
 
+std::int64_t slot_of(std::uint64_t time_us) {
+  return std::chrono::microseconds(time_us) / k_backup_slot;
+}
+
 class SeriesPruning {
  public:
   // `newest` is the new backup, or the store if there is none.
   SeriesPruning(const SeriesRun& run, std::string newest)
       : run_(run), newest_(std::move(newest)), surveyed_(run.earlier.size()) {
     for (const SeriesEntry& entry : run.earlier) {
-      facts_.push_back(
-          {.verified = entry.verified, .held = entry.held, .day = utc_day_of(entry.created_us)});
+      facts_.push_back({.verified = entry.verified,
+                        .held = entry.held,
+                        .day = utc_day_of(entry.created_us),
+                        .slot = slot_of(entry.created_us)});
     }
   }
 
   Result<Pruned> prune(SparedParts& parts) {
-    mark_daily(facts_, run_.series.keep_daily.value_or(0), today());
+    const std::uint64_t made_us = newest_time_us();
+    mark_periods(facts_, &BackupFacts::day, run_.series.keep_daily.value_or(0),
+                 utc_day_of(made_us));
+    mark_periods(facts_, &BackupFacts::slot, run_.series.keep_slots.value_or(0), slot_of(made_us));
     const std::vector<BackupFate> plan = survey(run_.series.keep_last, parts);
     Pruned out;
     // A later run is pruning, and half a backup may have passed for a loss in the survey.
@@ -103,7 +112,8 @@ class SeriesPruning {
   std::vector<std::string> spare() {
     // The newest verified backup stays, since there is no new one to take its place.
     const std::uint64_t keep = std::max<std::uint64_t>(run_.series.keep_last.value_or(0), 2);
-    mark_daily(facts_, run_.series.keep_daily.value_or(0), std::nullopt);
+    mark_periods(facts_, &BackupFacts::day, run_.series.keep_daily.value_or(0), std::nullopt);
+    mark_periods(facts_, &BackupFacts::slot, run_.series.keep_slots.value_or(0), std::nullopt);
     SparedParts parts(run_.format, run_.files, run_.open_options(),
                       store_path(run_.files, newest_));
     const std::vector<BackupFate> plan = survey(keep, parts);
@@ -125,7 +135,8 @@ class SeriesPruning {
           !then || !later || model::changes_between(*then, *later).may_have_lost_records();
       later = std::move(then);
     }
-    const std::vector<std::size_t> surplus = surplus_unverified(facts_, today());
+    const std::vector<std::size_t> surplus =
+        surplus_unverified(facts_, utc_day_of(newest_time_us()));
     for (const std::size_t i : surplus | std::views::reverse) {
       if (use_of(run_.earlier[i].name, is_continued(i, successor_of(i))) ==
           BackupFacts::Use::unused) {
@@ -196,10 +207,10 @@ class SeriesPruning {
   }
 
   // By the new catalogue, since a copy can span midnight.
-  std::int64_t today() const {
+  std::uint64_t newest_time_us() const {
     const auto catalogue = model::read_catalogue(run_.files, newest_);
-    return utc_day_of(catalogue ? catalogue->created_us
-                                : static_cast<std::uint64_t>(run_.environment.now_us()));
+    return catalogue ? catalogue->created_us
+                     : static_cast<std::uint64_t>(run_.environment.now_us());
   }
 
   // 0 if the format gives a store no id, or if damage hides it.
@@ -394,13 +405,13 @@ class SeriesPruning {
     BackupFacts& facts = facts_[index];
     // The user may delete the backup that is kept for a loss, which would pass that role on to each
     // one before it in turn.
-    const bool before_removal = is_due || (precedes_loss && run_.series.keep_daily);
+    const bool before_removal = is_due || (precedes_loss && run_.series.thins_by_age());
     const bool has_successor = !facts.held && !verified.empty();
     if (has_successor && !before_removal) {
       return {};
     }
     const bool is_checked = has_successor && was_checked(name);
-    if (is_checked && (facts.is_daily || facts.is_last_understood || !is_due)) {
+    if (is_checked && (facts.is_last_of_period || facts.is_last_understood || !is_due)) {
       facts.use = BackupFacts::Use::unused;  // until it is to be removed
     } else if (before_removal) {
       VARVE_ASSIGN(facts.use, use_of(name, is_checked || is_continued(index, successor_of(index))));
@@ -476,7 +487,7 @@ class SeriesPruning {
 
   // Cron would mail the warning about an accepted loss every few minutes.
   bool is_silent_once_accepted(BackupFate fate) const {
-    return run_.series.keep_daily &&
+    return run_.series.thins_by_age() &&
            (fate == BackupFate::last_copy || fate == BackupFate::before_replacement);
   }
 
@@ -499,7 +510,7 @@ class SeriesPruning {
       return true;
     }
     // Across the backups that are removed meanwhile, a move would look like a loss.
-    return (run_.series.keep_daily || facts_[index].is_last_understood) &&
+    return (run_.series.thins_by_age() || facts_[index].is_last_understood) &&
            surveyed_[index].is_compared && is_superseded(facts_[index]);
   }
 

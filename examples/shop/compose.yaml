@@ -35,7 +35,7 @@ services:
       test: python -c "import urllib.request as u; u.urlopen('http://127.0.0.1:8000/healthz')"
   backup:
     <<: *varve
-    command: sh -c 'while :; do varve backup /data/jobs --into /backups --keep-last 12 --keep-daily 7; sleep 300; done'
+    command: varve backup /data/jobs --into /backups --follow --keep-last 12 --keep-daily 7
     volumes: [queue:/data, backups:/backups]
     depends_on: {jobs: {condition: service_healthy}}
     healthcheck:

@@ -313,6 +313,11 @@ def scale() -> list[Part]:
             f"{PYTHON} tests/repair/single_damage_test.py --damages 200",
             built("varve_tool", "aged_clock", "aged_embedder"),
         ),
+        large(
+            "follow",
+            f"PYTHONPATH=build/dev/bindings/python {PYTHON} tests/repair/follow_trial.py",
+            built("varve_tool", "varve_python"),
+        ),
     ]
 
 

@@ -143,7 +143,12 @@ class Services(unittest.TestCase):
         self.assertGreaterEqual(len(list(units())), 3)
         for text, command in units():
             (store,) = re.findall(r"/var/lib/\S+", command)[-1:]
-            if not re.search(rf"^Assert\w+={store}$", text, re.M):
+            if command.startswith("varve backup "):
+                volume = re.search(r"--into (\S+)", command)[1]
+                self.assertIn(f"\nExecStartPre=/usr/bin/mountpoint {volume}\n", text)
+                self.shell(command.replace(store, "jobs").replace(volume, "backups"), code=66)
+                self.assertEqual(list(self.home.iterdir()), [])
+            elif not re.search(rf"^Assert\w+={store}$", text, re.M):
                 # The service itself must refuse. systemd has made the directory above the store.
                 self.assertRegex(command, "^varve job serve ")
                 self.assertIn("mounted", self.shell(command.replace(store, "jobs"), code=66))

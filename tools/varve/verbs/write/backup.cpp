@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve backup`: a consistent copy with a catalogue of hashes.
 #include "cli/exit_codes.hpp"
-#include "engine/backup/backup_name.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "store/backup/backup_series.hpp"
 #include "store/output_place.hpp"
 #include "verbs/output_file.hpp"
+#include "verbs/write/backup_follow.hpp"
 #include "verbs/write/write_report.hpp"
 
 namespace varve::cli {
@@ -20,17 +20,7 @@ void repeat_warning(const Session& session, const WriteReport& report) {
   }
 }
 
-// A new series where one was expected may mean that the backup volume is not mounted.
-bool starts_series(const WriteReport& report) {
-  const Json* const target = report.detail.find("target");
-  const std::string* const place = target != nullptr ? target->as_text() : nullptr;
-  const auto name =
-      place != nullptr ? model::parse_backup_name(io::split_path(*place).name) : std::nullopt;
-  return name && name->number == 1;
-}
-
-Result<WriteReport> add_to_series(Session& session, const Target& target,
-                                  const WriteRequest& request) {
+Result<store::BackupSeries> series_of(const Session& session, const Target& target) {
   store::BackupSeries series{session.arguments().value("into"), std::nullopt};
   if (series.directory.empty() || session.has("output") || session.has("since")) {
     return usage_error("backup: use either --into DIR with --keep-last, or -o DIR with --since");
@@ -46,16 +36,28 @@ Result<WriteReport> add_to_series(Session& session, const Target& target,
   const Context& context = session.context();
   VARVE_TRY(
       store::keep_output_outside(context.formats, context.files, target.path, series.directory));
-  VARVE_ASSIGN(WriteReport report,
-               store::backup_into(*target.format, context.files, target.path, series, request));
-  if (starts_series(report)) {
-    report.detail.set("series", "new: this is the store's first backup in " + series.directory);
-  }
+  return series;
+}
+
+Result<WriteReport> add_to_series(Session& session, const Target& target,
+                                  const WriteRequest& request) {
+  VARVE_ASSIGN(const store::BackupSeries series, series_of(session, target));
+  VARVE_ASSIGN(WriteReport report, store::backup_into(*target.format, session.context().files,
+                                                      target.path, series, request));
+  note_new_series(report, series);
   repeat_warning(session, report);
   return report;
 }
 
 Result<int> run_backup(Session& session, const std::string& path) {
+  if (session.has("follow")) {
+    if (!session.has("into")) {
+      return session.conclude(usage_error("backup: --follow needs --into DIR"));
+    }
+    VARVE_ASSIGN(const Target target, locate_target(session, path));
+    VARVE_ASSIGN(const store::BackupSeries series, series_of(session, target));
+    return follow_with_backups(session, target, series);
+  }
   if (session.has("into") || session.has("keep-last") || session.has("keep-daily")) {
     return run_write(session, path, std::bind_front(add_to_series, std::ref(session)));
   }
@@ -92,12 +94,16 @@ const Registration k_backup({
         "Every verb that reads a store accepts DIR in place of the store inside it.\n\n"
         "With --into, the backup gets a numbered name in DIR, shares the unchanged files of the "
         "last one, and is verified before any older one is removed.\n\n"
+        "--follow repeats that until it is interrupted: every second while the store changes, less "
+        "often if a run is expensive, and at least every five minutes. It keeps the newest two "
+        "backups, and the last one of each of N slots of five minutes, where N is --keep-last or "
+        "12. Without --keep-last and --keep-daily, the last backup of every day stays too.\n\n"
         "Files and directories that Varve does not recognise are copied too. The report lists "
         "anything that was not copied, such as links and unreadable directories.",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"backup events.jss -o copy", "copy a store that may be in use"},
-                 {"backup jobs --into backups --keep-last 12 --keep-daily 7",
-                  "make a backup, as cron does every five minutes"},
+                 {"backup jobs --into backups --follow --keep-last 12 --keep-daily 7",
+                  "keep the backups seconds old"},
                  {"backup archive --into backups --keep-last 7", "make a nightly backup"},
                  {"backup archive --into backups --keep-last 7 --reuse-compacted 7d",
                   "add only the new segments of a compacted archive"},
@@ -106,6 +112,7 @@ const Registration k_backup({
         {{"output", "DIR", "the new directory", 'o'},
          {"since", "EARLIER", "link or clone the files that are unchanged since this backup"},
          {"into", "DIR", "add a verified backup to DIR, sharing files with the last one there"},
+         {"follow", "", "with --into, keep making backups while the store changes"},
          {"keep-last", "N", "with --into, then remove all but the newest N backups of this store"},
          {"keep-daily", "N", "also keep the last verified backup of each of N days (UTC)"}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,

@@ -89,7 +89,14 @@ Result<void> JobGateway::listen(const Endpoint& endpoint, const std::string& sto
     VARVE_TRY(impl_->open_socket(endpoint, store_path));
     options.listening_socket = [this] { return impl_->reachable_socket(); };
   }
-  options.screen = screen_request;
+  options.screen = [this, store_path,
+                    is_port = endpoint.socket_path.empty()](const serve::HttpRequest& request) {
+    auto refusal = screen_request(request);
+    if (!refusal && is_port) {  // a socket's own mode decides who connects to it
+      refusal = screen_user(request, store_path, impl_->client.path());
+    }
+    return refusal;
+  };
   options.max_body_bytes = tay::k_max_frame_bytes;
   options.max_connections = affordable_connections();
   options.explains_overload = false;  // the SDK's worker ends at a 503

@@ -32,16 +32,19 @@ void JobSocketClient::set_path(std::string socket_path) {
   path_ = std::move(socket_path);
 }
 
+std::string JobSocketClient::path() const {
+  const base::MutexLock lock(mutex_);
+  return path_;
+}
+
 Result<JobSocketClient::Connection> JobSocketClient::connect(
     Json hello, std::chrono::milliseconds lifetime) const {
-  base::MutexLock lock(mutex_);
-  const std::string path = path_;
-  lock.unlock();
+  const std::string socket_path = path();
   const auto absent = fail(ErrorCode::locked, reasons::k_no_listener, "the server does not listen");
-  if (path.empty()) {
+  if (socket_path.empty()) {
     return absent;
   }
-  auto socket = tay::connect_socket(path);
+  auto socket = tay::connect_socket(socket_path);
   if (!socket || !leads_to_this_process(*socket)) {
     return absent;
   }

@@ -22,6 +22,7 @@ class JobSocketClient {
   using Connection = std::unique_ptr<tay::OwnerConnection>;
 
   void set_path(std::string socket_path);
+  std::string path() const;  // empty until it is set
 
   // Connections on which the server has accepted `hello`.
   Result<Connection> connect_producer() const;

@@ -6,11 +6,15 @@
 #include <cstdint>
 #include <string_view>
 
+#include "base/format.hpp"
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "http/answers.hpp"
 #include "http/host_policy.hpp"
 #include "http/http_head.hpp"
+#include "http/local_user.hpp"
+#include "io/permissions.hpp"
+#include "io/user_access.hpp"
 #include "tay/queue/server/job_wire.hpp"
 
 namespace varve::gateway {
@@ -31,6 +35,7 @@ constexpr std::array k_reason_statuses = {
     ReasonStatus{"result_missing", 410},     ReasonStatus{k_unsupported_media_type, 415},
     ReasonStatus{k_invalid_host, 421},       ReasonStatus{k_too_many_workers, 429},
     ReasonStatus{"backlog_bytes", 429},      ReasonStatus{reasons::k_unknown_schedule, 404},
+    ReasonStatus{k_forbidden_user, 403},
 };
 
 // A page can neither set nor remove `Origin` and `Sec-Fetch-Site`. Node's fetch() sends only
@@ -114,6 +119,31 @@ std::optional<serve::HttpResponse> screen_request(const serve::HttpRequest& requ
     return refusal_of(checked.error());
   }
   return std::nullopt;
+}
+
+std::optional<serve::HttpResponse> screen_user(const serve::HttpRequest& request,
+                                               const std::string& store_path,
+                                               const std::string& socket_path) {
+  if (!request.user) {
+    const std::string advice = "; otherwise start `varve job serve` with --http SOCKET";
+    return refusal_of(
+        refuse(k_forbidden_user, std::string(serve::k_unknown_user_text) + advice).error());
+  }
+  constexpr std::uint32_t k_use = io::Permissions::k_read | io::Permissions::k_write;
+  if (io::controls_this_process(*request.user) ||
+      io::has_access(*request.user, socket_path, io::Permissions::k_write) ||
+      io::has_access(*request.user, store_path, k_use)) {
+    return std::nullopt;
+  }
+  // While the job server starts or stops, a worker of the socket's group has to try again.
+  if (!io::posix_file_system().identity_of(socket_path)) {
+    return serve::no_answer();
+  }
+  const std::string message = base::format(
+      "user {} has no access to this queue; run the client as the queue's user, or start `varve "
+      "job serve` with --socket PATH --socket-mode 660 and add this user to the socket's group",
+      io::user_name(*request.user));
+  return refusal_of(refuse(k_forbidden_user, message).error());
 }
 
 }  // namespace varve::gateway

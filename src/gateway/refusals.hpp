@@ -15,6 +15,7 @@ namespace varve::gateway {
 // The codes of the gateway's own refusals that have another status than 400.
 inline constexpr const char* k_browser_request = "browser_request";
 inline constexpr const char* k_claim_in_progress = "claim_in_progress";
+inline constexpr const char* k_forbidden_user = "forbidden";
 inline constexpr const char* k_invalid_host = "invalid_host";
 inline constexpr const char* k_method_not_allowed = "method_not_allowed";
 inline constexpr const char* k_no_such_path = "not_found";
@@ -34,5 +35,11 @@ serve::HttpResponse refusal_of(const Error& error);
 
 // Refuses what a web page could have sent, and a body that is announced as too large.
 std::optional<serve::HttpResponse> screen_request(const serve::HttpRequest& request);
+
+// On a port: refuses a user who can neither connect to the job server's socket nor write to the
+// store. `socket_path` is empty until that server listens.
+std::optional<serve::HttpResponse> screen_user(const serve::HttpRequest& request,
+                                               const std::string& store_path,
+                                               const std::string& socket_path);
 
 }  // namespace varve::gateway

@@ -42,6 +42,8 @@ struct HttpRequest {
   HeaderMap headers;
   std::string body;
   std::string peer;  // "address:port"
+  // The client's user id. Only a private server (HttpServer::is_private()) tries to determine it.
+  std::optional<std::uint32_t> user = {};
 
   // The first value, or nullptr.
   const std::string* parameter(const std::string& name) const {

@@ -10,6 +10,7 @@
 
 #include "http/answers.hpp"
 #include "http/http_date.hpp"
+#include "http/local_user.hpp"
 #include "http/web_socket.hpp"
 
 namespace varve::serve {
@@ -62,6 +63,13 @@ HttpResponse call_handler(const HttpHandler& handler, const HttpRequest& request
 }
 
 void HttpConnection::run() {
+  if (shared_.is_private) {
+    const auto user = local_user_of(socket_.descriptor());
+    if (!user) {
+      return;  // clients try again after a closed connection, but not after a refusal
+    }
+    user_ = *user;
+  }
   const std::size_t most = shared_.options.max_requests_a_connection;
   for (std::size_t served = 1; served <= most; ++served) {
     if (serve_one(served == most) == Step::closed) {
@@ -153,6 +161,7 @@ HttpConnection::Step HttpConnection::serve_one(bool last) {
   if (!read_head(head, fault)) {
     return fault.status == 0 ? Step::closed : refuse(error_answer(fault.status, fault.message), "");
   }
+  head.request.user = user_;
   const Route* route = shared_.router.find(head.request.path);
   const std::string_view label = route != nullptr ? std::string_view(route->path) : "";
   std::optional<HttpResponse> answer = refusal(head, route);

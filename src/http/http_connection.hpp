@@ -21,6 +21,7 @@ struct HttpShared {
       : options(std::move(chosen)), hosts(options.address, options.allowed_hosts) {}
   HttpServerOptions options;
   HostPolicy hosts;
+  bool is_private = false;  // set before the first connection
   Router router;
   Signal stopping;  // no new requests
   Signal abort;     // nothing at all
@@ -57,6 +58,7 @@ class HttpConnection {
   HttpShared& shared_;
   HttpSocket socket_;
   std::string peer_;
+  std::optional<std::uint32_t> user_;
   std::string pending_;  // read and not yet used
   std::chrono::steady_clock::time_point body_deadline_;
 };

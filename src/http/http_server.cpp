@@ -160,6 +160,8 @@ Result<void> HttpServer::Impl::listen() {
   }
   std::tie(place, port) = address_text(address);
   shared.hosts.bound_to(host_name(place));
+  shared.is_private = is_loopback(host_name(place)) && shared.options.bearer_key.empty() &&
+                      shared.options.allowed_hosts.empty();
   return {};
 }
 
@@ -263,6 +265,8 @@ Result<void> HttpServer::start() {
 
 std::uint16_t HttpServer::port() const { return impl_->port; }
 std::string HttpServer::url() const { return "http://" + impl_->place + "/"; }
+
+bool HttpServer::is_private() const { return impl_->shared.is_private; }
 
 HttpCounts HttpServer::counts() const {
   return {.open_connections = impl_->open.load(),

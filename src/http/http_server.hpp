@@ -88,6 +88,9 @@ class HttpServer {
   std::uint16_t port() const;
   std::string url() const;
   HttpCounts counts() const;
+  // Whether it listens on loopback, and has neither a key nor further host names. Its clients are
+  // then users of this machine, among whom a service has to choose by HttpRequest::user.
+  bool is_private() const;
 
   // Accepts no more, closes idle connections and, with 1001, WebSockets; running answers are ended
   // after `grace`. Handlers are waited for. Called once, or never.

@@ -316,7 +316,7 @@ class Places(HttpServed):
             self.assert_refused(self.request("GET", "/health"), 503, "unavailable")
             until(lambda: healthz() == 503)
 
-    def test_only_loopback_is_served_and_with_a_warning(self):
+    def test_only_loopback_is_served(self):
         self.stop()
         command = ("job", "serve", self.store, "--socket", self.socket, "--http")
         for address in "0.0.0.0:0", "[::]:0":
@@ -327,7 +327,6 @@ class Places(HttpServed):
         server = self.start(VARVE, *command, "localhost:0", "--json", stdout=subprocess.PIPE)
         url = json.loads(server.stdout.readline())["detail"]["http"]
         self.assertRegex(url, r"^http://127\.0\.0\.1:\d+/$")
-        self.await_log("warning: every user of this machine")
 
     def test_connections_and_sessions_leave_descriptors_for_the_store(self):
         self.stop()

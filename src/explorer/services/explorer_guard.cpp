@@ -47,9 +47,8 @@ std::optional<std::string> explorer_refusal(const HttpRequest& request,
     return refusal(k_unknown_user_text);
   }
   if (io::controls_this_process(*request.user) ||
-      std::ranges::all_of(stores, [&](const ServedStore& store) {
-        return can_read_store(*request.user, store);
-      })) {
+      std::ranges::all_of(
+          stores, [&](const ServedStore& store) { return can_read_store(*request.user, store); })) {
     return std::nullopt;
   }
   return refusal(

@@ -26,7 +26,8 @@ Result<void> install_explorer(ServeContext& context) {
   context.kept.push_back(explorer);
   const HttpHandler handle = [explorer = explorer.get(), &server = context.server,
                               served = context.stores](const HttpRequest& request) {
-    if (const auto refusal = server.is_private() ? explorer_refusal(request, served) : std::nullopt) {
+    if (const auto refusal =
+            server.is_private() ? explorer_refusal(request, served) : std::nullopt) {
       if (request.path.starts_with("/api/")) {
         return refused_answer(403, "forbidden", *refusal);
       }

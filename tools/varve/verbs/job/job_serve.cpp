@@ -111,11 +111,6 @@ Result<void> add_http(const Session& session, const Target& target, gateway::Job
     const auto bind = [&] { return http.listen(endpoint, target.path); };
     VARVE_TRY(bind_when_free(bind(), bind));
     service.log("HTTP at " + http.place());
-    if (endpoint.socket_path.empty()) {
-      service.log(
-          "warning: every user of this machine can add, read, cancel and run jobs there; "
-          "`--http SOCKET` admits only the socket's owner or group");
-    }
     return {};
   };
   service.listening = [&http, listening = std::move(service.listening)](const std::string& path) {

@@ -194,7 +194,9 @@ const Registration k_serve({
         "may append to, seal and compact them concurrently. A STORE given as a URL is a "
         "remote archive (docs/guide/share.md), for which only the explorer is served.\n\n"
         "On a loopback address, requests are accepted only for loopback host names, "
-        "numeric addresses and names given with --allow-host. SIGINT or SIGTERM shuts "
+        "numeric addresses and names given with --allow-host. There, the explorer answers only "
+        "users who can read the stores, unless --allow-host or a key shares it. SIGINT or SIGTERM "
+        "shuts "
         "down gracefully: pending responses finish and streams are closed.",
     .operands = {{"STORE", "store to serve", false, true}},
     .examples = {{"serve archive/", "at http://127.0.0.1:8480/"},
@@ -203,7 +205,8 @@ const Registration k_serve({
     .options =
         {{"listen", "ADDR:PORT",
           "address to listen on (default 127.0.0.1:8480; port 0 picks a free port)"},
-         {"allow-host", "NAME", "also accept requests for this host name", 0, true},
+         {"allow-host", "NAME", "also accept requests for this host name, and share the explorer",
+          0, true},
          {"cross-origin", "", "allow web pages from any origin to read the archive's endpoints"},
          {"bearer-key-file", "FILE",
           "require the key in FILE as a bearer token, except for /healthz"},

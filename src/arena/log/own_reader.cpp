@@ -19,6 +19,8 @@ constexpr std::size_t k_min_idle_cursors = 4;
 constexpr std::size_t k_max_idle_cursors = 16;
 // The buffers of a very large record are not kept.
 constexpr std::size_t k_max_idle_cursor_bytes = std::size_t{4} << 20;
+// Copying a larger record slows an append noticeably, and an outbox's writer never reads it.
+constexpr std::size_t k_max_unasked_record_bytes = 4096;
 
 // Of two marks that are not past a record, the one from which it is easier to reach.
 RecordMark later_mark(const RecordMark& one, const RecordMark& other) {
@@ -54,6 +56,7 @@ void OwnReader::publish(Visible visible) {
       truncations_.latest.push_back(last);
     }
   }
+  recent_.keep_only(visible.numbers());
   std::swap(visible_, visible);  // the old generation's files are closed without the lock
 }
 
@@ -62,7 +65,24 @@ void OwnReader::stop(Error refusal) {
   const base::MutexLock held(mutex_);
   refusal_ = std::move(refusal);
   idle_.clear();
+  recent_ = {};
   std::swap(visible_, last);
+}
+
+void OwnReader::remember(std::uint64_t number, base::ByteSpan payload) {
+  const base::MutexLock held(mutex_);
+  const bool is_wanted = has_been_read_ || payload.size() <= k_max_unasked_record_bytes;
+  recent_.add(number, is_wanted ? payload : base::ByteSpan());
+}
+
+std::optional<std::string> OwnReader::read_recent(std::uint64_t number) {
+  const base::MutexLock held(mutex_);
+  const base::ByteSpan payload = recent_.find(number);
+  if (payload.empty() || !visible_.generation || number >= visible_.numbers().end) {
+    return std::nullopt;
+  }
+  has_been_read_ = true;
+  return std::string(base::as_text(payload));
 }
 
 Result<RecordNumbers> OwnReader::numbers() const {
@@ -76,7 +96,7 @@ Result<RecordNumbers> OwnReader::numbers() const {
 void OwnReader::finish(Replay& replay) {
   std::unique_ptr<Cursor> cursor = std::move(replay.cursor);
   if (!cursor ||
-      cursor->frames.memory_bytes() + cursor->copied_payload.size() > k_max_idle_cursor_bytes) {
+      cursor->frames.memory_bytes() + cursor->copied_payloads.size() > k_max_idle_cursor_bytes) {
     return;
   }
   const base::MutexLock held(mutex_);
@@ -107,7 +127,41 @@ std::unique_ptr<OwnReader::Cursor> OwnReader::take_cursor(std::uint64_t ordinal)
   return cursor;
 }
 
-// The log as it is now, if it still has the replay's next record. Gives the replay a cursor.
+// Fills the replay's cursor with its next records, as far as they are in memory.
+void OwnReader::copy_recent(Replay& replay) {
+  const std::size_t most =
+      std::clamp(replay.recent_bytes, k_first_replay_bytes, FrameReader::k_max_batch_bytes);
+  const std::uint64_t end = std::min(replay.rest.end, visible_.numbers().end);
+  Cursor& cursor = *replay.cursor;
+  cursor.copied.clear();
+  std::size_t bytes = 0;
+  for (std::uint64_t number = replay.rest.first;
+       number < end && bytes + cursor.copied.size() * k_header_bytes < most; ++number) {
+    const base::ByteSpan payload = recent_.find(number);
+    if (payload.empty()) {
+      break;
+    }
+    cursor.copied.push_back({{}, {}, payload});
+    bytes += payload.size();
+  }
+  if (cursor.copied.empty()) {
+    return;
+  }
+  // Appends overwrite the ring while the records are visited.
+  cursor.copied_payloads.resize(std::max(cursor.copied_payloads.size(), bytes));
+  std::byte* copy = cursor.copied_payloads.data();
+  for (Record& record : cursor.copied) {
+    std::ranges::copy(record.payload, copy);
+    record.payload = {copy, record.payload.size()};
+    copy += record.payload.size();
+  }
+  cursor.generation.reset();
+  cursor.unvisited = cursor.copied;
+  replay.recent_bytes += bytes + cursor.copied.size() * k_header_bytes;
+}
+
+// The log as it is now, if it still has the replay's next record. Gives the replay a cursor, and
+// fills that if it needs no file. One lock covers both, so that no truncation comes between.
 Result<OwnReader::Visible> OwnReader::visible_for(Replay& replay) {
   const std::uint64_t number = replay.rest.first;
   const base::MutexLock held(mutex_);
@@ -129,6 +183,10 @@ Result<OwnReader::Visible> OwnReader::visible_for(Replay& replay) {
   replay.truncations = truncations_.count();
   if (!replay.cursor) {
     replay.cursor = take_cursor(number - visible_.generation->base_number);
+  }
+  has_been_read_ = true;
+  if (replay.cursor->unvisited.empty()) {
+    copy_recent(replay);
   }
   return visible_;
 }
@@ -213,9 +271,9 @@ Result<void> OwnReader::read_alone(std::uint64_t number, Cursor& cursor) const {
                     ", which was appended; run `" + model::repair_command(path_) + '`',
                 path_);
   }
-  cursor.copied_payload.assign(record->payload.begin(), record->payload.end());
-  cursor.copied.payload = cursor.copied_payload;
-  cursor.unvisited = {&cursor.copied, 1};
+  cursor.copied_payloads.assign(record->payload.begin(), record->payload.end());
+  cursor.copied.assign(1, {{}, {}, cursor.copied_payloads});
+  cursor.unvisited = cursor.copied;
   return {};
 }
 

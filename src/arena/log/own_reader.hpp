@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The reads of a log's own writer. After each change the writer publishes which records they may
 // return, so a read takes none of the writer's locks and asks the file system for nothing but the
-// records. Only a record that cannot be read in that way is left to a LogReader, which says why.
+// records, and for recent ones not even that. Only a record that cannot be read in that way is left
+// to a LogReader, which says why.
 #pragma once
 
 #include <memory>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "arena/log/frame_reader.hpp"
+#include "arena/log/recent_records.hpp"
 #include "arena/log/shared_generation.hpp"
 
 namespace varve::arena {
@@ -39,8 +41,8 @@ class OwnReader {
     std::span<const Record> unvisited;        // read ahead
     RecordMark next;                          // of the record after those
     std::size_t run_bytes = 0;                // that were read without a jump
-    base::Bytes copied_payload;               // of `copied`, which a LogReader has found
-    Record copied;
+    std::vector<Record> copied;               // recent ones, or one that a LogReader has found
+    base::Bytes copied_payloads;
   };
 
   // One pass over consecutive records. For one thread at a time.
@@ -48,6 +50,7 @@ class OwnReader {
     RecordNumbers rest;
     std::unique_ptr<Cursor> cursor = {};
     std::uint64_t truncations = 0;  // their count when the cursor was last filled
+    std::size_t recent_bytes = 0;   // that it has taken from memory
   };
 
   // `files` must outlive this.
@@ -59,7 +62,13 @@ class OwnReader {
   // From now on, reads fail with this error.
   void stop(Error refusal);
 
+  // The writer is appending this record. Reads see it only once it is published, so one that fails
+  // needs no further call.
+  void remember(std::uint64_t number, base::ByteSpan payload);
+
   Result<RecordNumbers> numbers() const;
+  // Unset unless the log has this record, and it is in memory.
+  std::optional<std::string> read_recent(std::uint64_t number);
   // Takes the first record from the rest, which must have one. It is valid until the next call.
   Result<base::ByteSpan> next(Replay& replay) {
     if (!replay.cursor || replay.cursor->unvisited.empty()) {
@@ -78,6 +87,7 @@ class OwnReader {
   Result<void> fill(Replay& replay);
   Result<Visible> visible_for(Replay& replay);
   std::unique_ptr<Cursor> take_cursor(std::uint64_t ordinal) VARVE_REQUIRES(mutex_);
+  void copy_recent(Replay& replay) VARVE_REQUIRES(mutex_);
   bool is_replaced(const Visible& log) const;
   bool read_ahead(const Visible& log, const RecordNumbers& wanted, Cursor& cursor) const;
   Result<void> read_alone(std::uint64_t number, Cursor& cursor) const;
@@ -91,6 +101,8 @@ class OwnReader {
   std::optional<Error> refusal_ VARVE_GUARDED_BY(mutex_);
   model::Truncations truncations_ VARVE_GUARDED_BY(mutex_);  // a name has only the last few
   std::vector<std::unique_ptr<Cursor>> idle_ VARVE_GUARDED_BY(mutex_);  // the oldest first
+  RecentRecords recent_ VARVE_GUARDED_BY(mutex_);  // may continue past the visible end
+  bool has_been_read_ VARVE_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace varve::arena

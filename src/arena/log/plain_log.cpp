@@ -128,6 +128,10 @@ Result<std::uint64_t> Log::replay(std::uint64_t from, const Visitor& visit) {
 }
 
 Result<std::string> Log::read(std::uint64_t number) {
+  VARVE_TRY(impl_->core.writer_guard.check());
+  if (auto recent = impl_->reader.read_recent(number)) {
+    return *std::move(recent);
+  }
   VARVE_ASSIGN(const LogNumbers now, numbers());
   if (number < now.first) {
     return arena::number_dropped(number, now.first, impl_->core.path);

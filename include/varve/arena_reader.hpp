@@ -74,14 +74,9 @@ class LogReader {
   [[nodiscard]] Result<std::uint64_t> skip_damage(std::uint64_t number);
 
  private:
-  friend class Consumer;
   friend struct BareReader;
   class Impl;
   explicit LogReader(std::unique_ptr<Impl> impl);
-  // As read_batch(), but continues up to `limit`, the end of the log, damage, or a bound on memory.
-  // ErrorCode::locked (changing) if the generation was replaced meanwhile.
-  [[nodiscard]] Result<std::span<const NumberedRecord>> read_full_batch(
-      std::uint64_t number, std::size_t limit, std::chrono::milliseconds wait);
 
   std::unique_ptr<Impl> impl_;
 };

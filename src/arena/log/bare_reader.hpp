@@ -8,6 +8,7 @@
 
 namespace varve::arena {
 
+class ConsumerBatch;
 struct EngineCalls;
 
 struct BareReader {
@@ -22,6 +23,13 @@ struct BareReader {
 
   // Of the records that the reader would return now.
   static Result<RecordNumbers> numbers(LogReader& reader);
+  // As LogReader::read_batch(), but continues up to `limit`, the end of the log, damage, or the
+  // bound of `batch`. The records are valid until that or the reader is used again.
+  // ErrorCode::locked (changing) if the generation was replaced since the reader's last call.
+  static Result<std::span<const NumberedRecord>> gather(LogReader& reader, std::uint64_t number,
+                                                        std::size_t limit,
+                                                        std::chrono::milliseconds wait,
+                                                        ConsumerBatch& batch);
   // The next read does not check that it continues the last one (the reason "truncated").
   static void forget_last_read(LogReader& reader);
 };

@@ -8,6 +8,7 @@
 
 #include "arena/codec/generation_name.hpp"
 #include "arena/log/bare_reader.hpp"
+#include "arena/log/consumer_batch.hpp"
 #include "arena/log/consumer_place.hpp"
 #include "arena/log/durable.hpp"
 #include "arena/log/position.hpp"
@@ -78,9 +79,9 @@ class Consumer::Impl {
       const bool is_retry =
           offered_ && offered_->first == saved_.number && offered_->limit == limit;
       if (is_retry) {
-        VARVE_ASSIGN(batch_, reader_->read_full_batch(saved_.number, offered_->count, wait));
+        VARVE_ASSIGN(batch_, gather(offered_->count, wait));
       } else if (++attempts <= k_max_full_attempts) {
-        VARVE_ASSIGN(batch_, reader_->read_full_batch(saved_.number, limit, wait));
+        VARVE_ASSIGN(batch_, gather(limit, wait));
       } else {
         VARVE_ASSIGN(batch_, reader_->read_batch(saved_.number, limit, wait));
       }
@@ -142,6 +143,10 @@ class Consumer::Impl {
     std::size_t limit = 0;
     std::size_t count = 0;
   };
+
+  Result<Records> gather(std::size_t limit, std::chrono::milliseconds wait) {
+    return BareReader::gather(*reader_, saved_.number, limit, wait, gathered_);
+  }
 
   Result<void> require_not_removed() const {
     if (is_removed_) {
@@ -256,6 +261,7 @@ class Consumer::Impl {
   std::uint64_t generation_ = 0;
   SavedPlace saved_;
   Fence fence_;
+  ConsumerBatch gathered_;  // outlives the reader, which each drop of a segment replaces
   Records batch_;
   std::optional<Offer> offered_;
   Result<void> last_commit_;             // of this batch

@@ -6,6 +6,7 @@
 
 #include "arena/codec/generation_name.hpp"
 #include "arena/log/durable.hpp"
+#include "arena/log/finished_end.hpp"
 #include "arena/log/position.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/walker.hpp"
@@ -76,19 +77,22 @@ Result<void> require_readable(const PlaceFile& file, const std::string& path) {
                       : Result<void>();
 }
 
-Result<RecordMark> end_mark(const NumberedLog& log) {
-  return log.seek(RecordIndex::at_place({log.run.last_segment, UINT64_MAX}));
+// `log` is that of `map`. It ends before an unfinished batch.
+Result<RecordMark> end_mark(const StoreMap& map, const NumberedLog& log) {
+  const std::uint32_t last = log.run.last_segment;
+  VARVE_ASSIGN(const LogPlace finished, FinishedEnd().advance(map, {last + 1, 0}));
+  return log.seek(RecordIndex::at_place(std::min(finished, {last, UINT64_MAX})));
 }
 
 // How many records the log has from `number` on; 0 if they cannot be counted.
-std::uint64_t records_from(const NumberedLog& log, std::uint64_t number) {
-  const auto end = end_mark(log);
+std::uint64_t records_from(const StoreMap& map, const NumberedLog& log, std::uint64_t number) {
+  const auto end = end_mark(map, log);
   return end ? std::max(log.run.first_number + end->ordinal, number) - number : 0;
 }
 
 Result<SavedPlace> find_durable_end(const StoreMap& map) {
   const NumberedLog log = NumberedLog::of(map);
-  VARVE_ASSIGN(const RecordMark end, end_mark(log));
+  VARVE_ASSIGN(const RecordMark end, end_mark(map, log));
   SavedPlace place;
   place.number = log.run.first_number + end.ordinal;
   place.truncations = truncations_of(log.generation).count();
@@ -129,7 +133,7 @@ Result<WriteReport> rewind_consumer(const StoreMap& map, const std::string& name
   report.actions.push_back(
       {file.path(), base::format("rewind to record {}", map.first_number()), 0, 0});
   const NumberedLog log = NumberedLog::of(map);
-  if (const std::uint64_t count = records_from(log, log.first_number); count != 0) {
+  if (const std::uint64_t count = records_from(map, log, log.first_number); count != 0) {
     model::add_consequence(
         report.detail,
         model::consequence_of("records_repeat", model::Bound::at_most, count,
@@ -184,7 +188,7 @@ Result<WriteReport> remove_consumer(const StoreMap& map, const std::string& name
   report.actions.push_back({file.path(), "remove the consumer", 0, 0});
   const NumberedLog log = NumberedLog::of(map);
   const auto place = judge_place(file, log);
-  if (const std::uint64_t count = records_from(log, place ? place->number : log.first_number);
+  if (const std::uint64_t count = records_from(map, log, place ? place->number : log.first_number);
       count != 0) {
     model::add_consequence(
         report.detail,
@@ -212,7 +216,7 @@ std::uint64_t place_before_damage(const PlaceFile& file, const NumberedLog& log,
 Result<ConsumerSurvey> survey_places(const std::vector<PlaceFile>& places, const StoreMap& map) {
   ConsumerSurvey out;
   const NumberedLog log = NumberedLog::of(map);
-  const auto end = end_mark(log);
+  const auto end = end_mark(map, log);
   for (const PlaceFile& file : places) {
     const auto place = judge_place(file, log);
     if (!place && is_missing(place.error())) {

@@ -4,6 +4,8 @@
 #include <cerrno>
 #include <thread>
 
+#include "arena/read/side_files.hpp"
+
 namespace varve::arena {
 
 namespace {
@@ -26,21 +28,27 @@ Result<void> unless_unsyncable(Result<void> synced) {
 
 }  // namespace
 
+std::optional<LogPlace> await_committed_end(const StoreMap& map, LogPlace end,
+                                            const SyncPatience& patience) {
+  constexpr std::chrono::microseconds k_sync_pause{50};
+  for (const auto deadline = std::chrono::steady_clock::now() + patience.wait;;) {
+    const auto committed = stored_committed_end(*map.live);
+    if (committed && end <= *committed) {
+      return committed;
+    }
+    if (committed < patience.settled || std::chrono::steady_clock::now() >= deadline) {
+      return std::nullopt;
+    }
+    std::this_thread::sleep_for(k_sync_pause);
+  }
+}
+
 Result<LogPlace> make_durable(const StoreMap& map, LogPlace end, const SyncPatience& patience) {
   if (const LogPlace last{map.segments.back().number, 0}; end <= last) {
     return last;
   }
-  constexpr std::chrono::microseconds k_sync_pause{50};
-  for (const auto deadline = std::chrono::steady_clock::now() + patience.wait;;) {
-    const auto note = read_small_file(*map.live, k_committed_end_name).value_or(std::nullopt);
-    const auto committed = parse_committed_end(note.value_or(""));
-    if (committed && end <= *committed) {
-      return *committed;
-    }
-    if (committed < patience.settled || std::chrono::steady_clock::now() >= deadline) {
-      break;
-    }
-    std::this_thread::sleep_for(k_sync_pause);
+  if (const auto committed = await_committed_end(map, end, patience)) {
+    return *committed;
   }
   VARVE_ASSIGN(const auto file, map.live->open_file(map.segments.back().name, io::OpenMode::read));
   VARVE_TRY(unless_unsyncable(file->data_sync()));

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <optional>
 
 #include "arena/read/store_map.hpp"
 
@@ -14,6 +15,10 @@ struct SyncPatience {
   std::chrono::milliseconds wait = {};
   LogPlace settled = {};
 };
+
+// The note in committed_end once it reaches `end`; unset if it does not within that patience.
+std::optional<LogPlace> await_committed_end(const StoreMap& map, LogPlace end,
+                                            const SyncPatience& patience);
 
 // Makes the frames of the map's generation before `end` durable. The caller has read them. Nothing
 // is synced where the writer is known to have done so: it syncs a segment before it begins the

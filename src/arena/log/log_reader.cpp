@@ -5,12 +5,14 @@
 #include <cerrno>
 #include <thread>
 
+#include "arena/codec/batch_mark.hpp"
 #include "arena/codec/generation_name.hpp"
 #include "arena/log/bare_reader.hpp"
 #include "arena/log/consumer_batch.hpp"
 #include "arena/log/position.hpp"
 #include "arena/log/position_reader.hpp"
 #include "arena/log/record_index.hpp"
+#include "arena/log/truncation_history.hpp"
 #include "base/reasons.hpp"
 #include "engine/files/pinning_view.hpp"
 #include "varve/arena_reader.hpp"
@@ -69,13 +71,14 @@ class LogReader::Impl {
     return record;
   }
 
-  // Who applies ReaderOptions::durable to the records of a read.
-  enum class Settler : std::uint8_t { reader, caller };
+  // What a read leaves to its caller: applying ReaderOptions::durable, or also the check that the
+  // records are still live.
+  enum class Leave : std::uint8_t { nothing, durability, both };
 
   // From 1 to `limit` records, or nullopt at the end of the log.
   Result<std::optional<Records>> find_numbers(std::uint64_t number, std::size_t limit,
-                                              Settler settler = Settler::reader) {
-    settler_ = settler;
+                                              Leave leave = Leave::nothing) {
+    leave_ = leave;
     after_damage_.reset();
     if (cursor_ && cursor_->number != number) {
       cursor_.reset();
@@ -89,38 +92,20 @@ class LogReader::Impl {
   }
 
   // The same from as many reads as it takes. The records are made durable together, because each
-  // read could need a sync of its own.
-  Result<std::optional<Records>> gather_numbers(std::uint64_t number, std::size_t limit) {
-    gathered_ = {};
-    Position end;
-    std::uint64_t directories = 0;  // of log_, at the first read
-    for (std::size_t count = 0; count < limit; count = gathered_.records().size()) {
-      auto found = find_numbers(number + count, limit - count, Settler::caller);
-      if (count == 0) {
-        directories = log_.directories();
-      }
-      if (directories != log_.directories()) {
-        return replaced_meanwhile();
-      }
-      // The records before damage are delivered first, and the next batch reports it.
-      if (!found && count != 0 && is_damage(found.error())) {
-        break;
-      }
-      VARVE_ASSIGN(const auto records, std::move(found));
-      if (!records) {
-        break;
-      }
-      if (!gathered_.add(*records)) {
-        end = (*records)[gathered_.records().size() - count].position;
-        break;
-      }
-      end = cursor_.value_or(NumberCursor()).position;
+  // read could need a sync of its own, and normally one check shows that all of them are live.
+  Result<std::optional<Records>> gather_numbers(std::uint64_t number, std::size_t limit,
+                                                ConsumerBatch& batch) {
+    const std::uint64_t directories = log_.directories();
+    VARVE_ASSIGN(auto end, gather(number, limit, Leave::both, directories, batch));
+    if (end && !(log_.is_current() && number >= first_number())) {
+      VARVE_TRY(log_.refresh());
+      VARVE_ASSIGN(end, gather(number, limit, Leave::durability, directories, batch));
     }
-    if (gathered_.records().empty()) {
+    if (!end) {
       return std::nullopt;
     }
-    VARVE_TRY(log_.settle(end));
-    return gathered_.records();
+    VARVE_TRY(log_.settle(*end));
+    return batch.records();
   }
 
   Result<RecordNumbers> numbers() {
@@ -176,6 +161,34 @@ class LogReader::Impl {
     return position.offset % log_.map().geometry.segment_bytes == 0;
   }
 
+  // Fills the batch from the reader's live directory number `directories`. Returns where the batch
+  // ends, unless it is empty.
+  Result<std::optional<Position>> gather(std::uint64_t number, std::size_t limit, Leave leave,
+                                         std::uint64_t directories, ConsumerBatch& batch) {
+    batch.clear();
+    std::optional<Position> end;
+    for (std::size_t count = 0; count < limit; count = batch.records().size()) {
+      auto found = find_numbers(number + count, limit - count, leave);
+      if (directories != log_.directories()) {
+        return replaced_meanwhile();
+      }
+      // The records before damage are delivered first, and the next batch reports it.
+      if (!found && count != 0 && is_damage(found.error())) {
+        break;
+      }
+      VARVE_ASSIGN(const auto records, std::move(found));
+      if (!records) {
+        break;
+      }
+      forget_ahead();
+      if (!batch.add(*records, log_.frames())) {
+        return (*records)[batch.records().size() - count].position;
+      }
+      end = cursor_.value_or(NumberCursor()).position;
+    }
+    return end;
+  }
+
   // The record at the cursor. Each read of an ascending run takes twice as many as the last.
   std::span<const Record> take_ahead(Position position) {
     constexpr std::size_t k_max_records = 512;
@@ -212,12 +225,13 @@ class LogReader::Impl {
       records = limit == 1 ? take_ahead(cursor_->position)
                            : log_.read_frames(cursor_->position, 0, limit);
     }
-    return records.first(
-        !records.empty() && log_.holds_lease() && number >= first_number() ? records.size() : 0);
+    const bool is_live = !records.empty() && (leave_ == Leave::both || log_.holds_lease()) &&
+                         number >= first_number();
+    return records.first(is_live ? records.size() : 0);
   }
 
   Result<std::optional<Records>> deliver(std::uint64_t number, std::span<const Record> records) {
-    if (settler_ == Settler::reader) {
+    if (leave_ == Leave::nothing) {
       VARVE_TRY(log_.settle(records.back().next));
     }
     found_.clear();
@@ -255,7 +269,8 @@ class LogReader::Impl {
     if (!record) {
       return std::nullopt;
     }
-    if (starts_segment(record->position) && log_.last_header().seq != cursor.seq) {
+    if (starts_segment(record->position) &&
+        !(cursor.seq && stands_for(log_.last_header().seq, *cursor.seq))) {
       // Counting checks that the segment before has lost no record.
       VARVE_ASSIGN(const RecordMark mark,
                    seek(RecordIndex::at_place({segment_of(record->position), 0})));
@@ -272,8 +287,10 @@ class LogReader::Impl {
     }
     const auto records = log_.read_frames(record->position, 0, limit);
     // A frame that ends past its trimmed file needs find(), whose payload is overwritten by now.
-    return records.empty() || !log_.is_current() ? search(number, 1, false)
-                                                 : deliver(number, records);
+    if (records.empty() || (leave_ != Leave::both && !log_.is_current())) {
+      return search(number, 1, false);
+    }
+    return deliver(number, records);
   }
 
   // Tells a consumer that is stuck at a damaged record where it can continue, if that is known.
@@ -306,7 +323,7 @@ class LogReader::Impl {
 
   void enter_generation() {
     if (directories_ != log_.directories()) {
-      truncations_ = truncations_of(log_.map().live_name);
+      truncations_ = truncation_history(log_.map());
       base_number_ = first_record_number(log_.map().live_name);
       index_ = RecordIndex(FrameReader::k_max_skipped_bytes);
       loaded_segments_ = 0;
@@ -365,7 +382,8 @@ class LogReader::Impl {
     if (std::exchange(loaded_segments_, map.segments.size()) != map.segments.size()) {
       index_.load(*map.arena, generation_id(map.live_name), map.segments.size());
     }
-    return index_.seek(map.run(), target, map.start, after_damage);
+    VARVE_ASSIGN(const LogPlace end, log_.countable_end(target.place));
+    return index_.seek(map.run(), {target.ordinal, end}, map.start, after_damage);
   }
 
   // Of a record, or of the end of the log.
@@ -397,8 +415,7 @@ class LogReader::Impl {
   std::span<const Record> ahead_;
   std::size_t taken_ = 0;  // of those
   std::vector<NumberedRecord> found_;
-  Settler settler_ = Settler::reader;  // of the current find_numbers()
-  ConsumerBatch gathered_;
+  Leave leave_ = Leave::nothing;  // of the current find_numbers()
 };
 
 LogReader::LogReader(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -420,6 +437,20 @@ Result<std::unique_ptr<LogReader>> BareReader::open_for_writer(io::FileSystem& f
 Result<RecordNumbers> BareReader::numbers(LogReader& reader) {
   reader.impl_->log().set_wait({});
   return reader.impl_->numbers();
+}
+
+Result<std::span<const NumberedRecord>> BareReader::gather(LogReader& reader, std::uint64_t number,
+                                                           std::size_t limit,
+                                                           std::chrono::milliseconds wait,
+                                                           ConsumerBatch& batch) {
+  if (limit <= 1) {
+    return reader.read_batch(number, limit, wait);
+  }
+  LogReader::Impl& impl = *reader.impl_;
+  impl.log().set_wait(wait);
+  VARVE_ASSIGN(const auto records,
+               poll_for(wait, [&] { return impl.gather_numbers(number, limit, batch); }));
+  return records.value_or(LogReader::Impl::Records());
 }
 
 void BareReader::forget_last_read(LogReader& reader) { reader.impl_->forget_last_read(); }
@@ -464,18 +495,6 @@ Result<std::span<const NumberedRecord>> LogReader::read_batch(std::uint64_t numb
   impl_->log().set_wait(wait);
   VARVE_ASSIGN(const auto records,
                poll_for(wait, [&] { return impl_->find_numbers(number, limit); }));
-  return records.value_or(Impl::Records());
-}
-
-Result<std::span<const NumberedRecord>> LogReader::read_full_batch(std::uint64_t number,
-                                                                   std::size_t limit,
-                                                                   std::chrono::milliseconds wait) {
-  if (limit <= 1) {
-    return read_batch(number, limit, wait);
-  }
-  impl_->log().set_wait(wait);
-  VARVE_ASSIGN(const auto records,
-               poll_for(wait, [&] { return impl_->gather_numbers(number, limit); }));
   return records.value_or(Impl::Records());
 }
 

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <array>
 
-#include "arena/log/durable.hpp"
 #include "arena/log/position.hpp"
 #include "arena/payload/payload.hpp"
 #include "arena/read/engine_calls.hpp"
@@ -18,6 +17,7 @@ namespace varve::arena {
 namespace {
 
 constexpr std::size_t k_min_batch_bytes = std::size_t{16} << 10;
+constexpr std::size_t k_min_large_frame_bytes = 4096;
 
 // Whether another change would get another time. Times are as coarse as the system's tick, or on
 // some file systems as two seconds.
@@ -64,7 +64,9 @@ Result<void> PositionReader::remap() {
     checked_end_.reset();
     checked_boundary_.reset();
     durable_end_.reset();
+    awaited_in_vain_.reset();
   }
+  finished_ = {};
   live_ = live;
   lease_end_ = {};
   quiet_arena_.reset();
@@ -74,16 +76,63 @@ Result<void> PositionReader::remap() {
 }
 
 Result<void> PositionReader::refresh() {
-  if (map_.segments.empty() || !is_current()) {
-    return remap();
+  if (is_current() && follow_appends()) {
+    return {};
+  }
+  return remap();
+}
+
+// Brings the map's segments up to date. False if appends do not explain what has changed.
+bool PositionReader::follow_appends() {
+  const auto live = map_.live->identity();
+  if (!live || map_.segments.empty()) {
+    return false;
   }
   const SegmentFile& last = map_.segments.back();
-  const auto live = map_.live->identity();
+  if (map_.live->identity_of(segment_name(last.number + 1))) {
+    const bool has_added = add_segments();
+    live_ = has_added ? *live : live_;
+    return has_added;
+  }
   const auto now = map_.live->identity_of(last.name);
-  const bool same = live && io::same_state(*live, live_) && now && now->inode == last.inode &&
-                    now->size_bytes == last.file_bytes &&
-                    !map_.live->identity_of(segment_name(last.number + 1));
-  return same ? Result<void>() : remap();
+  return io::same_state(*live, live_) && now && now->inode == last.inode &&
+         now->size_bytes == last.file_bytes;
+}
+
+// Adds the segments after the last, of which there must be one, at a cost that does not depend on
+// the earlier ones. It leaves anything that the mapper could object to to remap().
+bool PositionReader::add_segments() {
+  if (!map_.manifest) {  // the geometry is a guess from all lengths
+    return false;
+  }
+  const auto committed_end = stored_committed_end(*map_.live);  // before the listing
+  const SegmentFile last = map_.segments.back();
+  std::uint32_t final_number = last.number + 1;
+  while (map_.live->identity_of(segment_name(final_number + 1))) {
+    ++final_number;
+  }
+  // A segment's length is final once the next one exists.
+  std::vector<SegmentFile> files;
+  for (std::uint32_t number = last.number; number <= final_number; ++number) {
+    std::string name = segment_name(number);
+    const auto file = map_.live->identity_of(name);
+    if (!file || file->type != io::FileType::regular ||
+        file->size_bytes > map_.geometry.segment_bytes ||
+        (file->size_bytes == 0 && number != final_number)) {
+      return false;
+    }
+    files.push_back({number, std::move(name), file->size_bytes, file->allocated_bytes, file->inode,
+                     file->modified_ns});
+  }
+  if (files.front().inode != last.inode) {
+    return false;
+  }
+  map_.segments.pop_back();
+  map_.segments.insert(map_.segments.end(), files.begin(), files.end());
+  map_.committed_end = committed_end;
+  map_.has_committed_end = map_.has_committed_end || committed_end;
+  open_.close_all();  // the new names may hide that a segment was replaced
+  return true;
 }
 
 // CURRENT is replaced by a rename, so while the arena directory is quiet, one stat is enough.
@@ -96,8 +145,8 @@ bool PositionReader::has_same_names() {
   const auto pointer = read_small_file(*map_.arena, k_pointer_name);
   const auto live = files_.identity_of(map_.live->path());
   auto note = map_.arena->open_file(k_first_record_name, io::OpenMode::read);
-  if (!pointer || pointer->value_or("") != map_.pointer || !live || !io::same_state(*live, live_) ||
-      (!note && !is_missing(note.error()))) {
+  if (!pointer || pointer->value_or("") != map_.pointer || !live || !live->same_object(live_) ||
+      (!note && !is_missing(note.error())) || !(io::same_state(*live, live_) || follow_appends())) {
     return false;
   }
   first_record_ = std::move(note).value_or(nullptr);
@@ -162,11 +211,49 @@ Result<void> PositionReader::settle(Position end) {
     VARVE_TRY(make_generation_durable(map_));
   }
   VARVE_ASSIGN(const LogPlace place, place_of(end, map_.live_name, map_.geometry, path_));
-  constexpr std::chrono::milliseconds k_max_sync_wait{50};  // enough for a rotating disk
-  const auto wait =
-      map_.standalone ? std::min(wait_, k_max_sync_wait) : std::chrono::milliseconds();
-  VARVE_ASSIGN(durable_end_, make_durable(map_, place, {wait, durable_end_.value_or(LogPlace())}));
+  if (place <= finished_.committed()) {
+    durable_end_ = finished_.committed();
+    return {};
+  }
+  VARVE_ASSIGN(durable_end_, make_durable(map_, place, patience()));
   return {};
+}
+
+SyncPatience PositionReader::patience() const {
+  constexpr std::chrono::milliseconds k_max_sync_wait{50};  // enough for a rotating disk
+  if (!map_.standalone) {
+    return {};
+  }
+  LogPlace settled = durable_end_.value_or(LogPlace());
+  if (awaited_in_vain_) {
+    settled = std::max(settled, {awaited_in_vain_->segment, awaited_in_vain_->offset + 1});
+  }
+  return {std::min(wait_, k_max_sync_wait), settled};
+}
+
+// Whether a frame at this place, which is past the known batches, belongs to a finished one. The
+// writer's sync shows that sooner than a scan of the batch, which it may still be writing.
+bool PositionReader::await_batch(const io::File& file, LogPlace place) {
+  std::array<std::byte, k_header_bytes> header{};
+  if (map_.standalone && place.segment == map_.segments.back().number) {
+    if (!file.read_at(header, place.offset) ||
+        !is_frame_header(decode_header(header.data()), map_.geometry.segment_bytes)) {
+      return false;
+    }
+    if (wait_.count() > 0 &&
+        !await_committed_end(map_, {place.segment, place.offset + 1}, patience())) {
+      awaited_in_vain_ = place;
+    }
+  }
+  return finished_.advance(map_, place) && is_finished(place);
+}
+
+Result<LogPlace> PositionReader::countable_end(LogPlace wanted) {
+  if (is_finished(wanted)) {
+    return wanted;
+  }
+  VARVE_ASSIGN(const LogPlace end, finished_.advance(map_, {map_.run().last_segment + 1, 0}));
+  return std::min(wanted, end);
 }
 
 Error PositionReader::in_store(Error error) const {
@@ -181,13 +268,24 @@ std::span<const Record> PositionReader::read_frames(Position from, std::uint64_t
                        FrameReader::may_skip(skip);
   const io::File* const file =
       is_near ? open_.get(*map_.live, map_.segments[number].number).get() : nullptr;
-  if (file == nullptr) {
+  const LogPlace place{static_cast<std::uint32_t>(number),
+                       from.offset % map_.geometry.segment_bytes};
+  if (file == nullptr || !(is_finished(place) || await_batch(*file, place))) {
     return {};
   }
-  // A batch tends to be like the last one.
-  const auto records = frames_.read(
-      *file, map_.geometry, {from, skip, limit, std::max(2 * batch_bytes_, k_min_batch_bytes)});
+  const LogPlace end = finished_.known();
+  const std::uint64_t end_offset =
+      is_of_writer_ || end.segment > place.segment ? UINT64_MAX : position_at(end).offset;
+  // A batch tends to be like the last one. A frame that the read cuts would be read twice.
+  std::size_t bytes =
+      std::clamp(2 * batch_bytes_, k_min_batch_bytes, FrameReader::k_max_batch_bytes);
+  if (frame_bytes_ >= k_min_large_frame_bytes && frame_bytes_ <= bytes) {
+    bytes = std::min(bytes / frame_bytes_, limit) * frame_bytes_;
+  }
+  bytes = std::min<std::uint64_t>(bytes, end_offset - from.offset);
+  const auto records = frames_.read(*file, map_.geometry, {from, skip, limit, bytes, end_offset});
   batch_bytes_ = stored_bytes(records);
+  frame_bytes_ = records.empty() ? 0 : batch_bytes_ / records.size();
   return records;
 }
 
@@ -211,7 +309,15 @@ Result<std::optional<Record>> PositionReader::investigate(Position position, boo
   for (; place.segment < map_.segments.size(); place = {place.segment + 1, 0}) {
     position.offset = map_.geometry.global_offset(place.segment, place.offset);
     VARVE_ASSIGN(const auto image, map_.open_segment(place.segment));
-    VARVE_ASSIGN(const UnitCheck unit, frames_.check(*image, place.offset));
+    VARVE_ASSIGN(UnitCheck unit, frames_.check(*image, place.offset));
+    if (unit.kind == UnitKind::frame && !is_finished(place)) {
+      VARVE_TRY(finished_.advance(map_, place));
+      if (!is_finished(place)) {
+        return std::optional<Record>();
+      }
+      // A restarted writer may have put another batch there meanwhile.
+      VARVE_ASSIGN(unit, frames_.check(*image, place.offset));
+    }
     if (unit.kind == UnitKind::frame) {
       return record_at(position, unit.header, unit.payload);
     }

@@ -120,6 +120,56 @@ TEST_F(ArenaBatch, OfLargeMessagesCostsOneSync) {
   EXPECT_LE(syncs, batches + batches / 5);
 }
 
+TEST_F(ArenaBatch, OfLargeMessagesIsReadOnceInFewCalls) {
+  constexpr std::size_t k_batches = 10;  // they fill more than one segment
+  ASSERT_TRUE(append(100, message_) && take(*mailer_, 100).end == 100);
+  std::size_t calls = 0;
+  std::uint64_t bytes = 0;
+  for (std::size_t round = 0; round < k_batches; ++round) {
+    ASSERT_TRUE(append(100, message_));
+    files_.take_count();
+    calls += calls_of(disk_, ~io::CallMask(), [&] {
+      return mailer_->read_batch(100).value().size() == 100 && mailer_->commit();
+    });
+    bytes += files_.take_count();
+  }
+  EXPECT_TRUE(disk_.identity_of("/log/seg_1.bin"));
+  EXPECT_LE(calls, k_batches * 30);
+  EXPECT_LE(bytes, k_batches * 105 * k_message_bytes);
+}
+
+TEST_F(ArenaBatch, CostsTheSameInALogOfManySegments) {
+  journal_.reset();
+  journal_ = open_standalone(files_, k_message_bytes).value();
+  const auto calls_after = [&](std::uint64_t segments) {
+    for (std::uint64_t i = 0; i < segments; ++i) {
+      EXPECT_TRUE(append(1, message_));
+    }
+    take(*mailer_, segments);
+    EXPECT_TRUE(append(1, message_) && append(1, message_));
+    const std::size_t calls = calls_of(disk_, ~io::CallMask(), [&] {
+      return mailer_->read_batch(100).value().size() == 2 && mailer_->commit();
+    });
+    EXPECT_EQ(std::ranges::count(disk_.trace(), io::CallKind::list, &io::Call::kind), 0);
+    return calls;
+  };
+  const std::size_t young = calls_after(5);
+  EXPECT_LE(calls_after(100), young);
+}
+
+TEST_F(ArenaBatch, NoticesTheLossOfANewSegmentBehindAnother) {
+  journal_.reset();
+  journal_ = open_standalone(files_, k_message_bytes).value();
+  ASSERT_TRUE(append(1, message_) && take(*mailer_, 1).end == 1);
+  ASSERT_TRUE(append(1, message_) && append(1, message_) && append(1, message_));
+  const std::string last = segment_name(journal_->end().segment);
+  journal_.reset();
+  ASSERT_TRUE(disk_.erase("/log/" + last));
+  EXPECT_EQ(read(100), (RecordNumbers{1, 3}));
+  ASSERT_TRUE(mailer_->commit());
+  EXPECT_EQ(mailer_->read_batch(100).error().code, ErrorCode::damaged);
+}
+
 TEST_F(ArenaBatch, SyncsTheWritersRecordsOnce) {
   ASSERT_TRUE(append(1, "first") && take(*mailer_, 1).end == 1 && append(100, message_, false));
   EXPECT_EQ(calls_of(disk_, k_sync_calls, [&] { return read(100).end == 101; }), 1U);
@@ -151,14 +201,34 @@ TEST_F(ArenaBatch, TakesBoundedMemoryWhateverTheBacklog) {
   EXPECT_EQ(read(SIZE_MAX), (RecordNumbers{15, 30}));
 }
 
+TEST_F(ArenaBatch, CopiesOnlyPayloadsThatFillLittleOfTheirBuffer) {
+  ASSERT_TRUE(append(10, message_));
+  const auto file = files_.open_file("/log/seg_0.bin", io::OpenMode::read).value();
+  const Geometry geometry = map_store(files_, "/log").value().geometry;
+  ConsumerBatch batch;
+  FrameReader source;
+  for (const std::size_t count : {10U, 2U, 10U}) {
+    std::vector<NumberedRecord> records;
+    for (const Record& record : source.read(*file, geometry, {{}, 0, count, 250'000})) {
+      records.push_back({0, record.position, record.payload});
+    }
+    ASSERT_TRUE(records.size() == count && batch.add(records, source));
+    EXPECT_EQ(batch.records().back().payload.data() == records.back().payload.data(), count == 10);
+  }
+  for (const NumberedRecord& record : batch.records()) {
+    EXPECT_TRUE(base::as_text(record.payload) == message_);
+  }
+}
+
 TEST(ArenaBatchBound, AdmitsOneHugeRecordAndCountsTinyOnes) {
   const std::string huge(ConsumerBatch::k_max_bytes + 1, 'x');
+  FrameReader source;
   ConsumerBatch alone;
-  EXPECT_FALSE(alone.add(std::vector<NumberedRecord>(2, {0, {}, base::as_bytes(huge)})));
+  EXPECT_FALSE(alone.add(std::vector<NumberedRecord>(2, {0, {}, base::as_bytes(huge)}), source));
   EXPECT_EQ(alone.records().size(), 1U);
   ConsumerBatch many;
-  EXPECT_FALSE(
-      many.add(std::vector<NumberedRecord>(300'000, {0, {}, base::as_bytes(huge).first(1)})));
+  EXPECT_FALSE(many.add(
+      std::vector<NumberedRecord>(300'000, {0, {}, base::as_bytes(huge).first(1)}), source));
   EXPECT_EQ(many.records().size(),
             ConsumerBatch::k_max_bytes / (1 + ConsumerBatch::k_record_overhead_bytes));
 }

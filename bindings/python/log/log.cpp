@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The write-ahead log. A position is a pair of generation and offset.
+// The write-ahead log.
 #include <algorithm>
 #include <atomic>
 #include <memory>
-#include <tuple>
 #include <utility>
 
 #include "arena/log/consumer.hpp"
@@ -16,19 +15,12 @@
 
 namespace varve::python {
 
-inline auto pair_of(arena::Position position) {
-  return std::pair(position.generation, position.offset);
-}
-
 inline auto bounds_of(arena::RecordNumbers numbers) {
   return std::pair(numbers.first, numbers.end);
 }
 
 }  // namespace varve::python
 
-template <>
-struct pybind11::detail::type_caster<varve::arena::Position>
-    : varve::python::CastThrough<varve::python::pair_of> {};
 template <>
 struct pybind11::detail::type_caster<varve::arena::RecordNumbers>
     : varve::python::CastThrough<varve::python::bounds_of> {};
@@ -37,14 +29,50 @@ namespace varve::python {
 
 namespace {
 
-// A list of (number, position, payload).
-auto copied_batch(Result<std::span<const arena::NumberedRecord>> batch) {
-  std::vector<std::tuple<std::uint64_t, arena::Position, RawText>> copies;
-  for (const arena::NumberedRecord& record : unwrap(std::move(batch))) {
-    copies.emplace_back(record.number, record.position,
-                        RawText{std::string(base::as_text(record.payload))});
+// The named tuples of varve/_log.py.
+struct RecordTypes {
+  py::type record;
+  py::type position;
+};
+
+// As type(*fields), without the Python code of a named tuple's constructor.
+py::object named_tuple(const py::type& type, const auto&... fields) {
+  const py::tuple arguments = py::make_tuple(py::make_tuple(fields...));
+  PyObject* const made =
+      PyTuple_Type.tp_new(reinterpret_cast<PyTypeObject*>(type.ptr()), arguments.ptr(), nullptr);
+  if (made == nullptr) {
+    throw py::error_already_set();
   }
-  return copies;
+  return py::reinterpret_steal<py::object>(made);
+}
+
+// Calls read(shared.use()) without the GIL, and keeps the handle's lock until the payloads are in
+// Python's objects, so that they are copied only once.
+py::list read_records(auto& shared, const RecordTypes& types, const auto& read) {
+  std::unique_lock<std::mutex> lock;
+  std::span<const arena::NumberedRecord> records;
+  {
+    const InHandle away;
+    auto held = shared.use();
+    records = unwrap(read(held));
+    if (!records.empty()) {
+      lock = std::move(held.lock);
+    }
+  }
+  py::list out(records.size());
+  for (std::size_t i = 0; const auto& [number, position, payload] : records) {
+    out[i++] = named_tuple(types.record, number,
+                           named_tuple(types.position, position.generation, position.offset),
+                           py::bytes(base::as_text(payload)));
+  }
+  return out;
+}
+
+// During shutdown, a daemon thread that waits for the GIL in read_records() never releases the
+// mutex. The result may then not own it.
+std::unique_lock<std::mutex> take_turn(std::mutex& mutex) {
+  return Py_IsInitialized() != 0 ? std::unique_lock(mutex)
+                                 : std::unique_lock(mutex, std::try_to_lock);
 }
 
 template <class T>
@@ -66,8 +94,8 @@ class SharedLogReader {
 
   Held<arena::LogReader, std::unique_lock<std::mutex>> use() {
     auto& [mutex, reader] = open_.get();
-    std::unique_lock lock(mutex);
-    if (closed_) {
+    auto lock = take_turn(mutex);
+    if (!lock || closed_) {
       refuse("closed", "the reader is closed");
     }
     if (!reader) {
@@ -77,9 +105,10 @@ class SharedLogReader {
   }
 
   void close() {
-    const std::scoped_lock lock(open_.get().mutex);
-    closed_ = true;
-    open_.get().object.reset();
+    if (const auto lock = take_turn(open_.get().mutex)) {
+      closed_ = true;
+      open_.get().object.reset();
+    }
   }
 
  private:
@@ -100,16 +129,17 @@ class SharedConsumer {
 
   Held<arena::Consumer, std::unique_lock<std::mutex>> use() {
     auto& [mutex, consumer] = open_.get();
-    std::unique_lock lock(mutex);
-    if (!consumer) {
+    auto lock = take_turn(mutex);
+    if (!lock || !consumer) {
       refuse("closed", "the consumer is closed, or was opened before this process forked");
     }
     return {std::move(lock), *consumer};
   }
 
   void close() {
-    const std::scoped_lock lock(open_.get().mutex);
-    open_.get().object.reset();
+    if (const auto lock = take_turn(open_.get().mutex)) {
+      open_.get().object.reset();
+    }
   }
 
  private:
@@ -191,11 +221,12 @@ void define_log_reader(py::module_& module) {
   py::class_<SharedLogReader> readers(module, "LogReader");
   readers.def(py::init<const std::string&, const std::string&>(), py::call_guard<InHandle>());
   auto def = handle_methods(readers);
-  def("numbered",
-      [](SharedLogReader& shared, std::uint64_t number, std::size_t limit, std::uint32_t wait_ms) {
-        const auto reader = shared.use();
-        return copied_batch(reader->read_batch(number, limit, std::chrono::milliseconds(wait_ms)));
-      });
+  readers.def("numbered", [](SharedLogReader& shared, const RecordTypes& types,
+                             std::uint64_t number, std::size_t limit, std::uint32_t wait_ms) {
+    return read_records(shared, types, [&](const auto& reader) {
+      return reader->read_batch(number, limit, std::chrono::milliseconds(wait_ms));
+    });
+  });
   def("first_number", [](SharedLogReader& shared) { return shared.use()->first_number(); });
   def("skip_damage", [](SharedLogReader& shared, std::uint64_t number) {
     return shared.use()->skip_damage(number);
@@ -208,9 +239,11 @@ void define_consumer(py::module_& module) {
   consumers.def(py::init<const std::string&, const std::string&, bool>(),
                 py::call_guard<InHandle>());
   auto def = handle_methods(consumers);
-  def("read_batch", [](SharedConsumer& shared, std::size_t limit, std::uint32_t wait_ms) {
-    const auto consumer = shared.use();
-    return copied_batch(consumer->read_batch(limit, std::chrono::milliseconds(wait_ms)));
+  consumers.def("read_batch", [](SharedConsumer& shared, const RecordTypes& types,
+                                 std::size_t limit, std::uint32_t wait_ms) {
+    return read_records(shared, types, [&](const auto& consumer) {
+      return consumer->read_batch(limit, std::chrono::milliseconds(wait_ms));
+    });
   });
   def("commit", [](SharedConsumer& shared, std::optional<std::uint64_t> last) {
     return shared.use()->commit(last);
@@ -222,6 +255,7 @@ void define_consumer(py::module_& module) {
 }
 
 void define_log(py::module_& module) {
+  py::class_<RecordTypes>(module, "RecordTypes").def(py::init<py::type, py::type>());
   define_numbered_log(module);
   define_log_reader(module);
   define_consumer(module);

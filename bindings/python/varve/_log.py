@@ -34,6 +34,11 @@ class NumberedRecord(NamedTuple):
     payload: bytes
 
 
+@functools.cache
+def _types() -> _varve.RecordTypes:  # a package without logs lacks that class
+    return _varve.RecordTypes(NumberedRecord, Position)
+
+
 def _number(number: int) -> int:
     if not 0 <= operator.index(number) < 1 << 64:
         raise ValueError(f"a record number must be from 0 to 2**64 - 1, not {number}")
@@ -50,13 +55,11 @@ def _wait_for[Found](read: Callable[[int], Found | None], wait: float | None) ->
             return found
 
 
-def _batch(read: Callable[[int, int], list[tuple[int, tuple[int, int], bytes]]], limit: int,
+def _batch(read: Callable[[int, int], list[NumberedRecord]], limit: int,
            wait: float | None) -> list[NumberedRecord]:
     if operator.index(limit) < 1:
         raise ValueError(f"a batch must allow at least one record, not {limit}")
-    found = _wait_for(lambda wait_ms: read(limit, wait_ms) or None, wait)
-    return [NumberedRecord(number, Position(*position), payload)
-            for number, position, payload in found or ()]
+    return _wait_for(lambda wait_ms: read(limit, wait_ms) or None, wait) or []
 
 
 class LogReader:
@@ -84,7 +87,8 @@ class LogReader:
                    wait: float | None = 0) -> list[NumberedRecord]:
         """As `read_number`, for up to `limit` consecutive records. It may return fewer although the
         log has more; only an empty list means the end."""
-        return _batch(functools.partial(self._native.numbered, _number(number)), limit, wait)
+        read = functools.partial(self._native.numbered, _types(), _number(number))
+        return _batch(read, limit, wait)
 
     def skip_damage(self, number: int) -> int:
         """The first number from this one on whose record is not damaged. Raises varve.Error if the
@@ -95,9 +99,11 @@ class LogReader:
                          wait: float | None = 0) -> Iterator[NumberedRecord]:
         """Yields the records from number `start` on, or from the oldest, and stops once none has
         arrived for `wait` seconds. With `wait=None` it never stops. It continues across drops."""
-        number = self.first_number() if start is None else start
-        while record := self.read_number(number, wait):
-            yield record
+        number = self.first_number() if start is None else _number(start)
+        # One record at a time, so that none is yielded after a truncation has removed it.
+        read, types = self._native.numbered, _types()
+        while found := read(types, number, 1, 0) or self.read_batch(number, 1, wait):
+            yield found[0]
             number += 1
 
     def close(self) -> None:
@@ -128,7 +134,7 @@ class Consumer:
         """The next `limit` records from the place on, as far as the log has them and they fit into
         16 MiB. If there are none, it waits for up to `wait` seconds. Without a `commit`, the next
         call with the same `limit` returns the same records, even if more have been appended."""
-        return _batch(self._native.read_batch, limit, wait)
+        return _batch(functools.partial(self._native.read_batch, _types()), limit, wait)
 
     def commit(self, last: int | None = None) -> None:
         """Durably moves the place past the last batch, or past its record with the number `last`.

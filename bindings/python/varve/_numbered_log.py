@@ -39,7 +39,7 @@ class NumberedLog:
 
     def append_batch(self, records: Iterable[bytes], *, expected: int | None = None) -> range:
         """Appends consecutive records with one sync, and returns their numbers. `expected` is that
-        of the first. A batch is not atomic: a crash may keep only its first records."""
+        of the first. A standalone log keeps all of them or none."""
         copies = _copies(records)
         first = self._native.append_batch(copies, None if expected is None else _number(expected))
         return range(first, first + len(copies))
@@ -103,7 +103,7 @@ class NumberedLog:
 def open_log(path: str | bytes | os.PathLike[str]) -> NumberedLog:
     """Opens a log for writing, and returns a `NumberedLog`. It creates a standalone log if `path`
     is missing or an empty directory. An existing log is recovered, and keeps its settings. It
-    warns if records were lost, or if the log is not standalone."""
+    warns if dropped records have returned, or if the log is not standalone."""
     native = _varve.NumberedLog(os.fsencode(path))
     if warning := native.warning():
         warnings.warn(os.fsdecode(warning), stacklevel=2)

@@ -226,7 +226,7 @@ TableShape face_shape(const Format& format, Face face, const Schema& schema) {
   for (const Field& field : schema.fields) {
     const bool hidden = field.on_request && (typed || field.name == model::k_number_column);
     TableColumn column{.name = field.name, .type = field.type, .hidden = hidden};
-    if (field.role == ColumnRole::sequence) {
+    if (field.role == ColumnRole::sequence || (!typed && field.name == model::k_number_column)) {
       shape.order = shape.columns.size();
     }
     const auto filter = std::ranges::find_if(
@@ -319,6 +319,12 @@ Result<std::shared_ptr<StoreView>> StoreTables::view() {
 
 const StoreSize& StoreTables::size() {
   std::call_once(measured_, [&] {
+    if (const TableShape& log = shape(TableKind::log);
+        log.order && log.columns[*log.order].name == model::k_number_column) {
+      // Only a partial answer has records after damage, whose numbers may be null.
+      size_.in_order = !source_.request.strict && !source_.request.partial;
+      return;
+    }
     ScanRequest headers;
     headers.options["partition-bytes"] = std::to_string(UINT64_MAX);  // a partition per segment
     const auto opened = view();

@@ -117,6 +117,23 @@ class Sql(unittest.TestCase):
                     rows = sql(OUTBOX, engine, statement)
                     self.assertEqual(rows, [(n, n - FIRST) for n in numbers])
 
+    def test_an_order_by_number(self):
+        last = END - 1
+        answers = {
+            "select number from log order by number desc limit 3 offset 1": [last - 1, last - 2,
+                                                                             last - 3],
+            "select frame from log order by number limit 2": [0, 1],
+            "select number from log where frame % 100 = 0 order by 1 desc limit 5": [220, 120],
+            "select number from log where number < 200 order by number desc limit 2": [199, 198],
+            "select number from log order by number desc": range(last, FIRST - 1, -1),
+            "select max(number) from log": [last],
+            "select min(number) from log": [FIRST],
+        }
+        for engine in ENGINES:
+            for statement, values in answers.items():
+                with self.subTest(statement, engine=engine):
+                    self.assertEqual(sql(OUTBOX, engine, statement), [(n,) for n in values])
+
     def test_released_statements_keep_their_meaning(self):
         for engine in ENGINES:
             with self.subTest(engine):
@@ -191,13 +208,18 @@ class Python(unittest.TestCase):
             path = scratch() / "log"
             chance = random.Random(1)
             with short_log(path, segment_bytes=200_000) as log:
-                log.append_batch([chance.randbytes(5000) for _ in range(records)])
+                for first in range(0, records, 20):
+                    log.append_batch([chance.randbytes(5000)
+                                      for _ in range(min(20, records - first))])
             store, n = varve.open(path), records // 2 + 3
             lookups = [lambda: [store.get(number=n)], lambda: list(store.log(number=n))]
             for engine in ENGINES:
                 store.sql("select 1", engine=engine)  # loads the engine
                 for condition in (f"= {n}", f">= {records - 1}"):
                     statement = f"select frame from log where number {condition}"
+                    lookups.append(lambda s=statement, e=engine: list(store.sql(s, engine=e)))
+                for statement in ("select payload from log order by number desc limit 1",
+                                  "select max(number) from log"):
                     lookups.append(lambda s=statement, e=engine: list(store.sql(s, engine=e)))
             for lookup in lookups:
                 before = bytes_read()
@@ -207,6 +229,38 @@ class Python(unittest.TestCase):
         small = list(costs(203))
         for index, large in enumerate(costs(2003)):
             self.assertLess(large, 2 * small[index], index)
+
+    def test_info_reads_no_more_of_a_longer_log(self):
+        path = scratch() / "log"
+        batch = [random.Random(1).randbytes(1000)] * 1000
+        costs = []
+        with short_log(path, segment_bytes=2 << 20) as log, varve.Consumer(path, "c") as consumer:
+            for batches in (18, 36):
+                while log.numbers().stop < batches * 1000:
+                    log.append_batch(batch)
+                consumer.read_batch(5)
+                consumer.commit()
+                log.drop_consumed()
+                before = bytes_read()
+                info = varve.open(path).info()
+                costs.append(bytes_read() - before)
+                lag = len(log.numbers())
+                self.assertEqual((info["records"], info["detail"]["consumers"]["c"]["lag"]),
+                                 (lag, lag))
+        self.assertLess(costs[1], 1.2 * costs[0])
+
+    def test_numbered_records_yields_none_that_a_truncation_has_removed(self):
+        path = scratch() / "log"
+        with varve.open_log(path) as log, varve.LogReader(path) as reader:
+            log.append_batch([b"old"] * 100)
+            records = reader.numbered_records()
+            first = [next(records) for _ in range(50)][0]
+            self.assertEqual((type(first), type(first.position), first.number, first.payload),
+                             (varve.NumberedRecord, varve.Position, 0, b"old"))
+            self.assertEqual(hash(first), hash(tuple(first)))
+            log.truncate_from(50)
+            log.append(b"new")
+            self.assertEqual([record.payload for record in records], [b"new"])
 
 
 if __name__ == "__main__":

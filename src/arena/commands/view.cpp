@@ -3,6 +3,7 @@
 #include "arena/commands/view.hpp"
 
 #include "arena/log/consumer_place.hpp"
+#include "arena/log/record_index.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_walk.hpp"
@@ -112,6 +113,30 @@ Json layout_json(const StoreMap& map) {
   return detail;
 }
 
+// The number of frames in each segment, where the stored counts give it.
+std::vector<std::optional<std::uint64_t>> stored_frame_counts(const StoreMap& map) {
+  // The headers of so much are read in a few milliseconds, and they tell more.
+  constexpr std::uint64_t k_short_log_bytes = std::uint64_t{16} << 20;
+  std::vector<std::optional<std::uint64_t>> counts(map.segments.size());
+  std::uint64_t bytes = 0;
+  for (const SegmentFile& segment : map.segments) {
+    bytes += segment.allocated_bytes;
+  }
+  if (!map.store_is_arena || map.refusal || bytes <= k_short_log_bytes) {
+    return counts;
+  }
+  RecordIndex index = stored_index_of(map);
+  std::optional<RecordMark> start = RecordMark();
+  for (std::uint32_t next = 1; next < counts.size(); ++next) {
+    const auto end = index.start_of(map.run(), next);
+    if (start && end && end->ordinal >= start->ordinal) {
+      counts[next - 1] = end->ordinal - start->ordinal;
+    }
+    start = end;
+  }
+  return counts;
+}
+
 }  // namespace
 
 Result<StoreInfo> ArenaView::info() {
@@ -142,14 +167,24 @@ Result<StoreInfo> ArenaView::info() {
     out.detail.set("refused", map_.refusal->reason);
   }
 
-  const bool all = out.bytes_allocated <= k_quick_bytes;
+  const auto stored_counts = stored_frame_counts(map_);
+  std::uint64_t uncounted_bytes = 0;
+  for (std::size_t i = 0; i < map_.segments.size(); ++i) {
+    uncounted_bytes += stored_counts[i] ? 0 : map_.segments[i].allocated_bytes;
+  }
+  const bool all = uncounted_bytes <= k_quick_bytes;
+  bool has_read_all = all;
   HeaderSummary sum;
   Json segments = Json::array();
   for (std::size_t i = 0; i < map_.segments.size(); ++i) {
     const SegmentFile& segment = map_.segments[i];
     Json row = Json::object();
     row.set("name", segment.name).set("bytes", segment.file_bytes);
-    if (all || map_.is_final(i)) {
+    if (const auto frames = stored_counts[i]) {
+      sum.frames += *frames;
+      row.set("frames", *frames);
+      has_read_all = false;
+    } else if (all || map_.is_final(i)) {
       VARVE_ASSIGN(const auto image, open_for_walk(map_, i));
       VARVE_ASSIGN(HeaderSummary summary, walk_headers(*image));
       if (summary.end.offset < image->live_start()) {  // damage among the dropped records
@@ -172,7 +207,7 @@ Result<StoreInfo> ArenaView::info() {
   if (all && !map_.segments.empty()) {
     out.records = sum.frames - std::min(sum.frames, map_.start.ordinal);
     out.units = sum.frames;
-    if (sum.stored_bytes != 0) {
+    if (has_read_all && sum.stored_bytes != 0) {
       out.compression_ratio =
           static_cast<double>(sum.raw_bytes) / static_cast<double>(sum.stored_bytes);
     }

@@ -181,7 +181,8 @@ std::uint64_t limit_of([[maybe_unused]] sqlite3_index_info* info) {
 // max(), and stops reading once it has its rows. No two rows tie, so further terms do not matter.
 bool orders_rows(Table& table, sqlite3_index_info* info, ScanPlan& plan) {
   if (info->nOrderBy != 0 &&
-      table.shape().order == static_cast<std::size_t>(info->aOrderBy[0].iColumn) &&
+      table.shape().order ==
+          declared_column(table.shape(), static_cast<std::size_t>(info->aOrderBy[0].iColumn)) &&
       table.tables().size().in_order) {
     plan.direction = info->aOrderBy[0].desc != 0 ? -1 : 1;
   }

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "bench/arena_aged.hpp"
 #include "bench/arena_appends.hpp"
 #include "bench/arena_consensus.hpp"
 #include "bench/arena_consumer.hpp"
@@ -207,7 +208,10 @@ int main(int argc, char** argv) {
   bench::outbox(runner, directory, 100, 100'000);
   bench::outbox_with_consumer(runner, directory, 1);
   bench::outbox_with_consumer(runner, directory, 100);
+  bench::outbox_with_consumer(runner, directory, 100, 1000);
   bench::outbox_with_consumer(runner, directory, 100, 20'000);
+  bench::outbox_with_consumer(runner, directory, 10, 200'000);
+  bench::aged_log(runner, directory);
   bench::consensus_log(runner, directory);
   bench::long_log(runner, directory, "100 MB", 100'000'000);
   if (!runner.quick()) {

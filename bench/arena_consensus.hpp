@@ -42,6 +42,22 @@ class ConsensusRows {
   ConsensusRows(Runner& runner, std::string directory)
       : runner_(runner), directory_(std::move(directory)) {}
 
+  // One thread reads at random among the `count` records that end `newer` before the log's end.
+  void single_reads(std::string_view kind, std::uint64_t count, std::uint64_t newer) {
+    constexpr std::uint64_t k_reads = 20'000;
+    compare({std::format("consensus log: random reads of {} records", kind), "reads", k_reads,
+             Timing::cpu},
+            [=](auto& side) -> std::function<void()> {
+              return [=, &side, read = entry_reader(side.store),
+                      random = std::mt19937_64(1)]() mutable {
+                for (std::uint64_t i = 0; i < k_reads; ++i) {
+                  const std::uint64_t number = side.end - newer - 1 - random() % count;
+                  read(number, number + 1);
+                }
+              };
+            });
+  }
+
   void reads(std::uint64_t page, unsigned threads, bool with_writer) {
     constexpr std::uint64_t k_reads = 20'000;  // of each thread
     const Measurement measurement{
@@ -118,6 +134,8 @@ class ConsensusRows {
 
 inline void consensus_log(Runner& runner, const std::string& directory) {
   ConsensusRows rows(runner, directory);
+  rows.single_reads("recent", 10'000, 0);
+  rows.single_reads("old", 400'000, 100'000);
   for (const std::uint64_t page : {1U, 20U}) {
     rows.reads(page, 1, true);
     rows.reads(page, 4, false);

@@ -208,9 +208,9 @@ class TwoProcesses {
 inline void outbox_with_consumer(Runner& runner, const std::string& directory, std::uint64_t batch,
                                  std::size_t record_bytes = k_outbox_record_bytes) {
   // With batches of 100, each run fills and removes a segment, and includes SQLite's checkpoints.
-  const bool is_large = record_bytes > k_outbox_record_bytes;
-  const std::uint64_t batches = runner.quick() || is_large ? 40 : 400;
-  const std::string kind = is_large ? std::format(" of {} KB messages", record_bytes / 1000) : "";
+  const std::uint64_t batches = runner.quick() || record_bytes > 1000 ? 40 : 400;
+  const std::string kind =
+      record_bytes >= 1000 ? std::format(" of {} KB messages", record_bytes / 1000) : "";
   const Measurement measurement{
       std::format("outbox{} with a consumer process, batches of {}", kind, batch), "records",
       batches * batch};

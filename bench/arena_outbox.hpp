@@ -314,6 +314,10 @@ inline void long_log(Runner& runner, const std::string& directory, const std::st
               "bytes");
   runner.note(name + "read by a consumer that resumes",
               io_count("rchar:", [&] { log->read(records - 1, records); }), "bytes");
+  runner.note(name + "read by info",
+              io_count("rchar:",
+                       [&] { must(open_store(path).value()->info()->records == records, "info"); }),
+              "bytes");
 
   const auto poll = [](const VarveOutbox& store, std::uint64_t end) {
     return [&store, end] { must(!store.reader->read_number(end).value(), "poll"); };

@@ -44,6 +44,12 @@ RATIOS = [
     *((f"arena: an outbox with a consumer process, batches of {batch}, compared with {peer}", 1,
        ("arena", "outbox with a consumer process", f"batches of {batch}"), "log, standalone", peer)
       for batch in (1, 100) for peer in ("SQLite, WAL", "LMDB")),
+    ("arena: an outbox of 20 KB messages, compared with LMDB", 1,
+     ("arena", "outbox of 20 KB messages", ""), "varve::Log", "LMDB"),
+    ("arena: a writer's reads of recent records, compared with LMDB", 2,
+     ("arena", "consensus log", "recent records"), "varve::Log", "LMDB"),
+    ("arena: an aged log with a consumer, compared with a new one", 0.9,
+     ("arena", "aged log", ""), "an aged log", "a new log"),
     *((f"arena: `varve::Log`, {kind} {batch}, compared with `Journal`", 0.95,
        ("arena", kind, ending), "varve::Log", journal)
       for batch in (1, 100)

@@ -14,6 +14,7 @@
 #include "arena/log/consumer_place.hpp"
 #include "arena/log/record_index.hpp"
 #include "arena/log/truncation_history.hpp"
+#include "arena/read/batch_tail.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/read/store_map.hpp"
@@ -76,6 +77,18 @@ Result<RecordMark> seek_in_copy(const StoreMap& copy, std::uint64_t ordinal) {
   const bool is_lost =
       !mark && (mark.error().code == ErrorCode::damaged || is_missing(mark.error()));
   return is_lost ? index.nearest(target) : mark;
+}
+
+// The copy of an idle log may end in an unfinished batch, whose numbers other records got later.
+Result<LogPlace> finished_end_of(const StoreMap& copy) {
+  const std::uint32_t last = copy.segments.back().number;
+  const auto from = acknowledged_offset(copy);
+  if (!from) {
+    return LogPlace{last, UINT64_MAX};
+  }
+  VARVE_ASSIGN(const auto image, copy.open_segment(copy.segments.size() - 1));
+  VARVE_ASSIGN(const BatchTail tail, scan_batches(copy.run(), *image, *from));
+  return LogPlace{last, tail.is_unfinished() ? tail.finished_end : UINT64_MAX};
 }
 
 // The seq of a frame that a drop or a truncation has copied.
@@ -247,6 +260,8 @@ Result<std::vector<model::LogFile>> paired_segments(const model::FillWork& work)
       last = {last.segment - 1, UINT64_MAX};
     }
   }
+  VARVE_ASSIGN(const LogPlace finished, finished_end_of(copy));
+  last = std::min(last, finished);
   // A backup omits the holes of closed segments.
   const bool has_holes = std::ranges::any_of(own.segments, [&](const SegmentFile& segment) {
     return own.geometry.is_full_length(segment.file_bytes, true);

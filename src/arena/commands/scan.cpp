@@ -154,8 +154,9 @@ class ForwardScan final : public LogWalkBase {
 Result<ScanSummary> ArenaView::scan_log(const ScanRequest& request, BatchSink& sink,
                                         FindingSink& findings, const ScanStart* start) {
   ScanSummary summary;
-  const WalkOptions options =
+  WalkOptions options =
       walk_options(request.strict ? Policy::strict : Policy::report, request.threads);
+  options.withholds_interrupted_write = true;
   VARVE_ASSIGN(const LogRequest wanted, log_request(request, options_, map_));
   RowMaker maker(payloads_, wanted, options.threads);
   ForwardScan scan(maker, request, sink, summary, findings);

@@ -175,8 +175,9 @@ Result<std::uint64_t> deliver_backwards(const StoreMap& map, const std::vector<S
 Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, BatchSink& sink,
                                                 FindingSink& findings) {
   ScanSummary summary;
-  const WalkOptions options =
+  WalkOptions options =
       walk_options(request.strict ? Policy::strict : Policy::report, request.threads);
+  options.withholds_interrupted_write = true;
   VARVE_ASSIGN(const LogRequest wanted, log_request(request, options_, map_));
   Surveyor surveyor(options.threads, request.strict, wanted, summary, findings);
   VARVE_TRY(surveyor.apply_durable_option(map_, options_, request));

@@ -134,6 +134,27 @@ Result<BatchTail> scan_batches(const SegmentRun& run, const SegmentImage& image,
   return is_unfinished ? follower.without_last_batch(end) : BatchTail{end, end.offset};
 }
 
+Result<bool> has_unwritten_sector(const SegmentImage& image, std::uint64_t offset,
+                                  const FrameHeader& header) {
+  constexpr std::uint64_t k_sector_bytes = 512;
+  const bool has_length = is_frame_header(header, image.logical_bytes() - offset);
+  const std::uint64_t length = has_length ? header.frame_bytes() : k_header_bytes;
+  base::Bytes marker;
+  append_marker(marker);
+  base::Bytes part;
+  for (std::uint64_t done = 0; done < length; done += part.size()) {
+    part.resize(k_sector_bytes - (offset + done) % k_sector_bytes);
+    VARVE_TRY(image.read(part, offset + done));
+    for (std::size_t i = 0; i < part.size() && done + i < marker.size(); ++i) {
+      part[i] &= ~marker[done + i];
+    }
+    if (find_nonzero(part) == part.size()) {
+      return true;
+    }
+  }
+  return false;
+}
+
 Result<void> fix_batch_end(const StoreMap& map, SegmentImage& image) {
   const auto from = acknowledged_offset(map);
   if (!from) {
@@ -151,8 +172,15 @@ Result<void> fix_batch_end(const StoreMap& map, SegmentImage& image) {
   VARVE_ASSIGN(const bool is_in_progress, changes_within(image, tail.end, wait_ms));
   if (is_in_progress) {
     image.set_horizon(tail.finished_end);
-  } else if (tail.is_unfinished()) {
+    return {};
+  }
+  if (tail.is_unfinished()) {
     image.set_unfinished({tail.finished_end, tail.end.offset});
+  }
+  VARVE_ASSIGN(const bool is_interrupted,
+               has_unwritten_sector(image, tail.end.offset, tail.end.header));
+  if (is_interrupted) {
+    image.set_interrupted_write(tail.finished_end);
   }
   return {};
 }

@@ -46,6 +46,9 @@ class SegmentImage {
     unfinished_ = frames;
     horizon_.reset();
   }
+  // Where a write past committed_end begins that a power failure seems to have interrupted.
+  std::optional<std::uint64_t> interrupted_write() const { return interrupted_write_; }
+  void set_interrupted_write(std::uint64_t offset) { interrupted_write_ = offset; }
   // The time of the file's last change, if that lay long back when the reading began.
   std::optional<std::int64_t> quiet_since_ns() const { return quiet_since_ns_; }
   void set_quiet_since_ns(std::int64_t time_ns) { quiet_since_ns_ = time_ns; }
@@ -67,6 +70,7 @@ class SegmentImage {
   std::uint64_t live_start_ = 0;
   std::optional<std::uint64_t> horizon_;
   std::optional<Unfinished> unfinished_;
+  std::optional<std::uint64_t> interrupted_write_;
   std::optional<std::int64_t> quiet_since_ns_;
 };
 

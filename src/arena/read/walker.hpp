@@ -34,6 +34,9 @@ struct WalkOptions {
   // Whether walk_image() searches for frames past the end of each segment. Policy::salvage never
   // does.
   bool search_past_end = true;
+  // Whether the walk ends at the image's interrupted write. Valid frames there may be parts of
+  // batches, which opening cuts off.
+  bool withholds_interrupted_write = false;
 };
 
 // A bad frame, judged.
@@ -276,9 +279,11 @@ Result<SegmentEnd> walk_segment(const SegmentImage& image, bool is_final, std::u
     if (at.stopped) {
       return SegmentEnd{Kind::stopped, at.offset, false};
     }
+    const bool withholds = options.withholds_interrupted_write &&
+                           at.offset >= image.interrupted_write().value_or(UINT64_MAX);
     if (run.end != UINT64_MAX && image.unfinished()->contains(at.offset)) {
       VARVE_ASSIGN(const Damage batch, judge_batch(image, at, scanner));
-      if (batch.kind != Damage::Kind::torn && options.policy != Policy::strict) {
+      if (batch.kind != Damage::Kind::torn && options.policy != Policy::strict && !withholds) {
         // The batch may have been acknowledged, so its intact frames are shown.
         run = {at.offset, run.behind_damage};
         continue;
@@ -316,8 +321,10 @@ Result<SegmentEnd> walk_segment(const SegmentImage& image, bool is_final, std::u
       at.fault = *fault;
     }
     at.behind_damage = run.behind_damage;
-    VARVE_ASSIGN(const Damage damage,
-                 zeroed ? *zeroed : judge(image, is_final, at, options, scanner));
+    VARVE_ASSIGN(Damage damage, zeroed ? *zeroed : judge(image, is_final, at, options, scanner));
+    if (withholds) {
+      damage.resume.reset();
+    }
     VARVE_ASSIGN(const bool go_on, on_damage(damage));
     if (!go_on) {
       return SegmentEnd{Kind::stopped, at.offset, false};

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "arena/log/losses.hpp"
+#include "arena/read/batch_tail.hpp"
 #include "arena/write/unfinished_batch.hpp"
 #include "base/checksum.hpp"
 #include "base/format.hpp"
@@ -69,28 +70,6 @@ Result<void> extend(const StoreMap& map, const WriteBackPlan::Extension& extensi
   return file->sync();
 }
 
-// Whether a sector of the unit at the log's end still has what it had before that unit was written:
-// zeros, and its part of the end marker.
-Result<bool> has_unwritten_sector(const SegmentImage& image, const TailState& tail) {
-  constexpr std::uint64_t k_sector_bytes = 512;
-  const bool has_length = is_frame_header(tail.bad.header, image.logical_bytes() - tail.end);
-  const std::uint64_t length = has_length ? tail.bad.header.frame_bytes() : k_header_bytes;
-  base::Bytes marker;
-  append_marker(marker);
-  base::Bytes part;
-  for (std::uint64_t at = 0; at < length; at += part.size()) {
-    part.resize(k_sector_bytes - (tail.end + at) % k_sector_bytes);
-    VARVE_TRY(image.read(part, tail.end + at));
-    for (std::size_t i = 0; i < part.size() && at + i < marker.size(); ++i) {
-      part[i] &= ~marker[at + i];
-    }
-    if (find_nonzero(part) == part.size()) {
-      return true;
-    }
-  }
-  return false;
-}
-
 // New records must not take the numbers of durable ones that are lost. Only Warm opens its stores
 // in spite of committed_end, so a writer does the same there unless it would cut.
 Result<void> refuse_durable_loss(const StoreMap& map, const SegmentImage& image, std::uint64_t end,
@@ -123,7 +102,7 @@ Result<void> allow_cut(const StoreMap& map, const SegmentImage& image, WriteBack
   const bool marked = tail.kind == TailState::Kind::marker ||
                       (tail.waived && (bad.crc32 == 0 || bad.seq == k_marker_seq));
   if (!map.committed_end && !marked) {
-    VARVE_ASSIGN(const bool unwritten, has_unwritten_sector(image, tail));
+    VARVE_ASSIGN(const bool unwritten, has_unwritten_sector(image, tail.end, tail.bad.header));
     if (!unwritten) {
       return tail.waived ? std::unexpected(*tail.waived) : Result<void>();
     }

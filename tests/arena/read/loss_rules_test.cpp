@@ -105,6 +105,21 @@ TEST(LossRules, JudgeTheEndOfAClosedSegment) {
   }
 }
 
+TEST(LossRules, DoubtAnOddSeqThatBridgesACut) {
+  const auto loss_at = [](UnitKind end, std::uint32_t last, std::uint32_t first,
+                          std::uint32_t second) {
+    SegmentFacts facts = facts_after_five_frames(true);
+    facts.before.add(last);
+    facts.next.add(first);
+    facts.next.add(second);
+    return judge_holes(facts, {hole_of(end, {})}).front().loss;
+  };
+  EXPECT_FALSE(loss_at(UnitKind::zero_header, 5 ^ 2, 8, 9).exact);
+  EXPECT_FALSE(loss_at(UnitKind::zero_header, 5, 14 ^ 8, 15).exact);
+  EXPECT_FALSE(loss_at(UnitKind::zero_header, 5 ^ 2, 6, 7).any());
+  EXPECT_FALSE(loss_at(UnitKind::marker, 5 ^ 2, 8, 9).any());  // as after a salvage
+}
+
 TEST(LossRules, JudgeTheEndOfTheLog) {
   constexpr LogPlace k_before{1, 900};
   constexpr LogPlace k_log_end{2, 100};

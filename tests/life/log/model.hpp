@@ -28,7 +28,21 @@ struct LogModel {
   unsigned damages = 0;          // since the last repair
   bool crashed = false;          // no writer has looked at the end since it was cut off
   std::set<std::pair<std::uint64_t, std::string>> cut_records;  // that cut_at() has removed
+  std::map<std::uint64_t, std::uint64_t> batches;  // the ends of the atomic ones by their starts
 
+  // The numbers of a record's batch. That of a single record has only itself.
+  arena::RecordNumbers batch_of(std::uint64_t number) const {
+    const auto later = batches.upper_bound(number);
+    if (later == batches.begin() || std::prev(later)->second <= number) {
+      return {number, number + 1};
+    }
+    return {std::prev(later)->first, std::prev(later)->second};
+  }
+  bool has_whole_batch_of(std::uint64_t number) const {
+    const arena::RecordNumbers batch = batch_of(number);
+    const auto missing = hurt.lower_bound(std::max(batch.first, first));
+    return batch.end - batch.first == 1 || missing == hurt.end() || *missing >= batch.end;
+  }
   bool healthy() const { return damages == 0 && !crashed; }
   bool is_due(std::uint64_t number) const { return number >= first && number < durable_end; }
   bool has_intact_after(std::uint64_t number) const {
@@ -51,6 +65,10 @@ struct LogModel {
     cut_records.insert(records.lower_bound(number), records.end());
     records.erase(records.lower_bound(number), records.end());
     hurt.erase(hurt.lower_bound(number), hurt.end());
+    batches.erase(batches.lower_bound(number), batches.end());
+    if (!batches.empty()) {
+      batches.rbegin()->second = std::min(batches.rbegin()->second, number);
+    }
     end = number;
     first = std::min(first, end);
     durable_first = std::min(durable_first, end);
@@ -142,30 +160,15 @@ class LogInspection {
     }
     const auto record = model_.records.find(number);
     const bool is_right = record != model_.records.end() && record->second == payload;
-    if (!is_right && model_.damages > 1 && model_.hurt.contains(number) && has_seqs_across_cut()) {
-      life_.end_at_known_failure("seq that bridges a cut");
-    }
     VARVE_RULE(one_meaning, is_right,
                std::format("{} of {} gives the number {} to {}", reader, path_, number,
                            payload.substr(0, 8)));
+    VARVE_RULE(
+        model, model_.damages != 0 || model_.has_whole_batch_of(number),
+        std::format("{} of {} gives record {} of an unfinished batch", reader, path_, number));
   }
 
  private:
-  // Whether a segment lacks its end marker, and its last seq is followed by the next one's first.
-  bool has_seqs_across_cut() const {
-    std::map<std::uint32_t, std::vector<std::uint32_t>> seqs;
-    for (const std::string& file : life_.files_below(path_)) {
-      if (const auto segment = arena::segment_number(io::split_path(file).name)) {
-        seqs[*segment] = seqs_in(readable_bytes(life_.disk, file));
-      }
-    }
-    return std::ranges::any_of(seqs, [&seqs](const auto& one) {
-      const auto next = seqs.find(one.first + 1);
-      return next != seqs.end() && !one.second.empty() && !next->second.empty() &&
-             one.second.back() + 1 == next->second.front();
-    });
-  }
-
   template <class T>
   bool works(const Result<T>& result, const char* what) const {
     VARVE_RULE(model, result || !model_.healthy(),

@@ -72,6 +72,9 @@ class LogWriter {
       }
       payloads.push_back(base::as_bytes(log_.records[log_.end++] = std::move(payload)));
     }
+    if (options_.standalone) {
+      log_.batches[first] = log_.end;
+    }
     const bool durable = !life_.one_in(5);
     life_.tell(std::format("{} to {}{}", first, log_.end - 1, durable ? "" : " unsynced"));
     const auto appended = journal->append_numbered(
@@ -191,6 +194,8 @@ class LogWriter {
   // The next record gets this number, although the model had later ones.
   void accept_end(std::uint64_t end, bool told) {
     VARVE_RULE(one_meaning, end <= log_.end, std::format("the log ends at record {}", end));
+    VARVE_RULE(model, log_.damages != 0 || log_.batch_of(end).first == end,
+               std::format("the log ends inside a batch, at record {}", end));
     for (std::uint64_t number = std::max(end, log_.first); number < log_.durable_end; ++number) {
       VARVE_RULE(model, log_.damages != 0, std::format("the durable record {} is gone", number));
       VARVE_RULE(told_beforehand,

@@ -47,6 +47,8 @@ struct SalvageContext {
   std::optional<std::uint64_t> lost_end_bytes;
   // The files that the new store may share with the original. See allow_sharing().
   std::set<std::string> shareable;
+  // The dry run only shows a fill what is damaged, so nobody reads its advice.
+  bool is_survey = false;
   // The caller writes the receipt, so the salvage leaves only a blank one.
   bool defers_receipt = false;
   // A dry run also reads the files that it would only copy, and so meets their unreadable sectors.

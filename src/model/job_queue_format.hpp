@@ -105,8 +105,7 @@ struct ListedJob {
   std::string line;         // as `varve state` prints it, if that was asked for
   std::string result_json;  // only if the filter has an id; empty if there is none
   std::optional<JobProgress> progress;
-  std::optional<std::uint64_t> timeout_ms;  // the rows of a scan lack these two
-  std::optional<std::uint64_t> ended_at;
+  std::optional<std::uint64_t> ended_at;  // the rows of a scan lack it
 };
 // What the log does not store about a job. The error needs only its `id` and `inserted_at`.
 using FindJobFailure = std::function<JobFailure(const ListedJob& job)>;
@@ -160,7 +159,8 @@ struct JobChange {
     cancel_matching,
     unschedule,
     policy,
-    release_matching
+    release_matching,
+    reschedule
   };
   Action action = Action::add;
   std::string id;      // add: empty for a random one; policy: the queue
@@ -185,6 +185,9 @@ struct JobChange {
   // policies are only read.
   Json policy = Json::object();
   bool resets_policy = false;
+  // For `reschedule`: the queue or backup that has the schedule `id`.
+  std::string from;
+  Json schedule = Json::object();  // set by the format: the request that declares it
 };
 
 // How to serve a store's jobs to other processes.

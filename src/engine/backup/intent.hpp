@@ -54,6 +54,10 @@ struct IntentRules {
   // damaged store must still be restored.
   std::vector<IntentChange> (*compare)(const io::Directory& backup,
                                        const io::Directory& store) = nullptr;
+  // Takes the roots of a backup and of a repaired store. Names the settings that only the backup
+  // has, with the commands that restore them. May be null.
+  std::vector<Consequence> (*lacking)(const io::Directory& backup,
+                                      const io::Directory& store) = nullptr;
   // Durably adds to the restored copy what must outlive the restore. May be null.
   Result<void> (*keep)(io::Directory& restored, std::span<const IntentChange> changes) = nullptr;
   // These are all null for a format without consumers.

@@ -176,6 +176,28 @@ void plan_settings_after_restore(const RepairSubject& store, RepairPlan& plan) {
   }
 }
 
+// A backup's setting may have been removed on purpose, so the plan only names it.
+Result<void> name_lacking_settings(const RepairSubject& store, RepairPlan& plan) {
+  const model::IntentRules* const rules = store.format.descriptor().intent;
+  const StoreBackup* const newest = store.newest_good_backup();
+  if (rules == nullptr || rules->lacking == nullptr || newest == nullptr ||
+      plan.report.method == RepairMethod::none ||
+      model::has_effect(plan.report.consequences, "policy_changes")) {  // it takes the backup's
+    return {};
+  }
+  // A restore keeps the settings of the store.
+  std::unique_ptr<io::FileSystem> filled;
+  if (plan.trial && plan.report.method != RepairMethod::restore) {
+    VARVE_ASSIGN(filled, plan.trial->source->filled_files());
+  }
+  const auto saved = store.files.open_directory(newest->path);
+  const auto kept = (filled ? *filled : store.files).open_directory(store.path);
+  if (saved && kept) {
+    std::ranges::move(rules->lacking(**saved, **kept), std::back_inserter(plan.passed_over));
+  }
+  return {};
+}
+
 // The first of each code stands for the others.
 void state_warnings(RepairPlan& plan) {
   std::set<std::string> codes;
@@ -388,6 +410,7 @@ Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan) {
   state_warnings(plan);
   plan_for_other_files(store, plan);
   plan_settings_after_restore(store, plan);
+  VARVE_TRY(name_lacking_settings(store, plan));
   VARVE_ASSIGN(const model::StoreHistory history,
                model::read_history(store.format.descriptor().entries, store.files,
                                    model::absolute_origin(store.files, store.path)));

@@ -9,6 +9,7 @@
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/succession.hpp"
 #include "model/repair_advice.hpp"
+#include "tay/admin/lost_settings.hpp"
 #include "tay/codec/entries.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/format_options.hpp"
@@ -179,6 +180,7 @@ Result<WriteReport> backup_once(io::FileSystem& files, const std::string& path,
 
 struct CopiedJobs {
   JobTable jobs;
+  Schedules schedules;
   std::optional<Manifest> manifest;
   bool intact = false;
   bool is_only_newer = false;
@@ -190,8 +192,8 @@ Result<CopiedJobs> jobs_of_copy(const model::CopyPair& pair, const std::string& 
   VARVE_ASSIGN(Examination found,
                examine(snapshot, {.threads = pair.options.threads, .budgets = allowed.budgets}));
   return CopiedJobs{
-      std::move(found.jobs), snapshot.v2 ? snapshot.v2->manifest : std::nullopt,
-      found.has_all_jobs(),
+      std::move(found.jobs), found.epoch.schedules(),
+      snapshot.v2 ? snapshot.v2->manifest : std::nullopt, found.has_all_jobs(),
       found.newer && (!found.first_fault || found.first_fault->verdict == Verdict::torn)};
 }
 
@@ -205,6 +207,10 @@ Result<model::Succession> compare_copies(const model::CopyPair& pair) {
   }
   if (!now.intact) {
     return fail(ErrorCode::damaged, "backup-damaged", "a later backup is damaged", pair.later);
+  }
+  // Only a repair loses one, and `varve job reschedule` needs this copy then.
+  if (pair.replaced && !schedules_only_in(then.schedules, now.schedules).empty()) {
+    return model::Succession::lost;
   }
   std::uint64_t latest_ms = 0;  // a job that had not ended by then ended later
   for (std::size_t i = 0; i < then.jobs.size(); ++i) {

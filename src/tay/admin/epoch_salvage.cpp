@@ -180,7 +180,7 @@ class EpochSalvage {
     report_.lost.records = found_.totals.lost;
     report_.detail.set("store_id", base::to_hex(manifest_.store_id))
         .set("epoch", survey_.rebuild ? "rebuilt" : "copied");
-    VARVE_ASSIGN(const Holds holds, state_impact());
+    VARVE_ASSIGN(const Holds holds, state_impact(files));
     // Without both of its files of terms, a queue looks like one that never had any.
     if (const std::string& backup = survey_.terms.lost_terms_from(); !backup.empty()) {
       report_.verdict = worse(report_.verdict, Verdict::damaged);
@@ -198,7 +198,7 @@ class EpochSalvage {
 
  private:
   // Returns the holds of the new store.
-  Result<Holds> state_impact() {
+  Result<Holds> state_impact(io::FileSystem& files) {
     if (survey_.other) {
       for (const Consequence& one : survey_.other->consequences) {
         model::add_consequence(report_, one);
@@ -206,13 +206,18 @@ class EpochSalvage {
       return survey_.other->holds;
     }
     VARVE_ASSIGN(const Examination prefix, replay_kept_prefix());
-    const JobTable& jobs = has_shorter_state() ? prefix.jobs : found_.jobs;
+    const Examination& kept = has_shorter_state() ? prefix : found_;
+    const model::SalvageContext& context = model::context_of(request_);
+    if (!context.is_survey && (report_.verdict != Verdict::clean || context.lost_end_bytes)) {
+      impact_.count_schedules(find_lost_schedules(files, snapshot_, kept.epoch.schedules(),
+                                                  request_, options_.budgets));
+    }
     if (survey_.index) {
       impact_.count_index(*survey_.index);
     }
     impact_.count_backup(request_.options.contains("hold") ? survey_.recovered
                                                            : survey_.recoverable);
-    return impact_.finish(jobs, survey_.rebuild, report_);
+    return impact_.finish(kept.jobs, survey_.rebuild, report_);
   }
 
   // The survey has also applied the records after the prefix that a copy keeps.

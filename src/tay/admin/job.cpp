@@ -13,6 +13,7 @@
 #include "io/join.hpp"
 #include "model/consequences.hpp"
 #include "tay/admin/job_lock_wait.hpp"
+#include "tay/admin/lost_settings.hpp"
 #include "tay/admin/write_steps.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/job_list.hpp"
@@ -72,6 +73,11 @@ Result<WriteReport> change_by_requests(
                         "a connected program declares this schedule, and starts it again when it "
                         "reconnects; remove it from that program too");
     }
+    report.detail.set("schedule_id", change.id);
+    return report;
+  }
+  if (change.action == JobAction::reschedule) {
+    VARVE_TRY(ask("schedule", change.schedule));
     report.detail.set("schedule_id", change.id);
     return report;
   }
@@ -137,7 +143,8 @@ Result<WriteReport> change_by_requests(
 }
 
 Result<WriteReport> change_by_own_requests(JobEngine& engine, const model::JobChange& change) {
-  if (!change.filter.error.empty() || change.action == JobAction::unschedule) {
+  if (!change.filter.error.empty() || change.action == JobAction::unschedule ||
+      change.action == JobAction::reschedule) {
     VARVE_TRY(engine.errors().load(&engine.jobs()));
   }
   if (change.action == JobAction::policy || change.filter.held) {
@@ -152,7 +159,7 @@ Result<WriteReport> change_by_own_requests(JobEngine& engine, const model::JobCh
       return take_frame(frame, frame.size()).value().value();
     };
     JobPeer peer;
-    peer.greeted = true;
+    peer.greeted = peer.is_varve = true;
     std::string request;
     append_frame(request, type, "request", std::move(fields));
     VARVE_TRY(protocol.handle(peer, text_of(request)));
@@ -390,6 +397,14 @@ Result<WriteReport> apply_job_change(io::FileSystem& files, const std::string& p
 
 Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
                                const model::JobChange& change, const WriteRequest& request) {
+  if (change.action == JobAction::reschedule) {
+    VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
+    const auto now_ms = static_cast<std::uint64_t>(options.environment->now_us()) / 1000;
+    model::JobChange declared = change;
+    VARVE_ASSIGN(declared.schedule, request_for_saved_schedule(files, change.from, change.id,
+                                                               now_ms, options.budgets));
+    return apply_job_change(files, path, declared, request);
+  }
   if (change.action != JobAction::policy) {
     return apply_job_change(files, path, change, request);
   }

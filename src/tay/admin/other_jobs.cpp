@@ -10,8 +10,10 @@
 #include "model/consequences.hpp"
 #include "model/effect.hpp"
 #include "tay/admin/affected_jobs.hpp"
+#include "tay/admin/lost_settings.hpp"
 #include "tay/admin/newer_salvage.hpp"
 #include "tay/admin/restored_policies.hpp"
+#include "tay/queue/files/policy_file.hpp"
 #include "tay/read/job_values.hpp"
 #include "tay/write/epoch_writer.hpp"
 
@@ -70,8 +72,8 @@ std::vector<std::uint32_t> jobs_of_both_histories(const Snapshot& queue, const E
 }
 
 // The ids of the backup's schedules that are active in only one of the two, or in another form.
-Json::Array differing_schedules(const Schedules& saved, const Schedules& own) {
-  Json::Array ids;
+std::vector<std::string> differing_schedules(const Schedules& saved, const Schedules& own) {
+  std::vector<std::string> ids;
   for (const auto& [id, schedule] : saved) {
     const auto same = own.find(id);
     const bool was_active = schedule.cancelled_at == k_nil;
@@ -83,8 +85,8 @@ Json::Array differing_schedules(const Schedules& saved, const Schedules& own) {
   return ids;
 }
 
-void state_joined_jobs(const BackupJobs& taken, Json::Array left, Json::Array schedules,
-                       std::vector<Consequence>& out) {
+void state_joined_jobs(const BackupJobs& taken, Json::Array left,
+                       const std::vector<std::string>& schedules, std::vector<Consequence>& out) {
   Json::Array jobs;
   for (const auto& [id, one] : taken.jobs) {
     jobs.push_back(affected_job(id, one.job.state, one.worker_key));
@@ -104,11 +106,12 @@ void state_joined_jobs(const BackupJobs& taken, Json::Array left, Json::Array sc
   if (const std::uint64_t count = schedules.size(); count != 0) {
     out.push_back(model::consequence_of(
         "follow_up", model::Bound::exact, count,
-        base::format("the backup differs in {}, which no repair takes; before it expires, "
-                     "read `varve job schedules {} --json`, and let your program declare "
-                     "those that you want again",
-                     model::count_of(count, "schedule"), base::shell_word(taken.from)),
-        std::move(schedules)));
+        base::format(
+            "the backup differs in {} ('{}'); to take one, run `varve job reschedule STORE "
+            "ID --from {}`, or `varve job unschedule` if the backup has cancelled it",
+            model::count_of(count, "schedule"), base::join(schedules, "', '"),
+            base::shell_word(taken.from)),
+        Json::Array(schedules.begin(), schedules.end())));
   }
 }
 
@@ -116,6 +119,7 @@ void state_joined_jobs(const BackupJobs& taken, Json::Array left, Json::Array sc
 void state_other_policies(const Snapshot& queue, const Snapshot& backup,
                           std::vector<Consequence>& out) {
   Json::Array settings;
+  std::set<std::string> queues;
   for (const model::IntentChange& change : intent_rules().compare(*backup.root, *queue.root)) {
     if (change.kind == model::IntentChange::Kind::policies_unknown) {
       out.push_back(model::consequence_of(
@@ -124,15 +128,20 @@ void state_other_policies(const Snapshot& queue, const Snapshot& backup,
           "job policy`"));
       return;
     }
+    queues.insert(change.name);
     settings.emplace_back(base::format("{}: {} is {}, and {} in the backup", change.name,
                                        change.setting, change.now.text(), change.restored.text()));
   }
   if (const std::uint64_t count = settings.size(); count != 0) {
+    QueuePolicies saved = read_policies(*backup.root).value_or(QueuePolicies());
+    std::vector<std::string> commands;
+    for (const std::string& name : queues) {
+      commands.push_back(commands_for_policy(name, saved[name]));
+    }
     out.push_back(model::consequence_of(
         "follow_up", model::Bound::exact, count,
-        "the backup's policies differ in " + model::count_of(count, "setting") +
-            ", which --list names; set those that you want with `varve job policy`, "
-            "`pause` or `resume`",
+        base::format("the backup's policies differ in {}, which --list names; to take them, run {}",
+                     model::count_of(count, "setting"), base::join(commands, " and ")),
         std::move(settings)));
   }
 }

@@ -392,10 +392,15 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
     model::add_consequence(report, results_vanish(results));
   }
   LostNames lost = index_ != nullptr ? index_->names : LostNames();
-  if (backup_ != nullptr && affected.may_lose_schedules) {
+  if (backup_ != nullptr) {
     const LostNames& more = backup_->lost_names;
     lost.schedules.insert(more.schedules.begin(), more.schedules.end());
     lost.gates.insert(more.gates.begin(), more.gates.end());
+  }
+  if (!lost_schedules_.ids.empty()) {
+    model::add_consequence(report, consequence_of_lost(lost_schedules_));
+    std::erase_if(lost.schedules,
+                  [this](const std::string& id) { return lost_schedules_.ids.contains(id); });
   }
   tell_lost_names(lost, report);
   tell_lost_terms(*snapshot_.root, jobs, report);

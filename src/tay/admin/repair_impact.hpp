@@ -17,6 +17,7 @@
 #include <optional>
 
 #include "tay/admin/affected_jobs.hpp"
+#include "tay/admin/lost_settings.hpp"
 #include "tay/queue/files/hold_file.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/sequence_gaps.hpp"
@@ -41,6 +42,8 @@ class SalvageImpact {
   void count_backup(const BackupJobs& jobs) { backup_ = &jobs; }
   // Takes what a checkpoint's index says about the loss, which outlives the object.
   void count_index(const IndexLoss& loss);
+  // Takes the schedules that only a backup has.
+  void count_schedules(LostSchedules lost) { lost_schedules_ = std::move(lost); }
   // Adds the consequences and the other ways to a report that has all its ranges, and returns the
   // holds of the new store. `jobs` are those of the new store.
   Result<Holds> finish(const JobTable& jobs, bool is_renumbered, SalvageReport& report) const;
@@ -86,6 +89,7 @@ class SalvageImpact {
   std::map<Id, Trace> traces_;
   const BackupJobs* backup_ = nullptr;
   const IndexLoss* index_ = nullptr;
+  LostSchedules lost_schedules_;
 };
 
 // Reports the files of policies and holds that cannot be read. Returns whether one is damaged,

@@ -10,6 +10,7 @@
 #include "model/consequences.hpp"
 #include "model/effect.hpp"
 #include "tay/admin/affected_jobs.hpp"
+#include "tay/admin/lost_settings.hpp"
 #include "tay/admin/salvage_retention.hpp"
 #include "tay/admin/write_steps.hpp"
 #include "tay/commands/append.hpp"
@@ -76,6 +77,9 @@ class RestoreComparison {
   void hold_dependents() { affected.hold_dependents(saved_.found.jobs, holds); }
   bool is_backup_torn() const { return saved_.is_read && saved_.found.verdict() == Verdict::torn; }
   const Result<void>& reading_of_backup() const { return saved_.reading; }
+  std::set<std::string> newer_schedules() const {
+    return schedules_only_in(old_.found.epoch.schedules(), saved_.found.epoch.schedules());
+  }
   // The old store's, if the restored one has another.
   std::optional<std::chrono::minutes> other_retention() const {
     return saved_.retention != old_.retention ? old_.retention : std::nullopt;
@@ -177,6 +181,10 @@ std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string
   std::vector<Consequence> out = std::move(comparison.affected).consequences(carries_over);
   if (comparison.lost_results != 0) {
     out.push_back(results_vanish(comparison.lost_results));
+  }
+  // The place of the original is known only once it is replaced.
+  if (const LostSchedules lost{comparison.newer_schedules(), "ORIGINAL"}; !lost.ids.empty()) {
+    out.push_back(consequence_of_lost(lost));
   }
   if (carries_over && comparison.loses_retention()) {
     out.push_back(model::consequence_of(

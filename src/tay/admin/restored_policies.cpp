@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/admin/restored_policies.hpp"
 
+#include "tay/admin/lost_settings.hpp"
 #include "tay/admin/salvaged_terms.hpp"
 #include "tay/queue/files/policy_file.hpp"
 
@@ -38,6 +39,7 @@ std::vector<IntentChange> compare_policies(const io::Directory& backup,
 
 const model::IntentRules& intent_rules() {
   static const model::IntentRules rules{.compare = compare_policies,
+                                        .lacking = lacking_policies,
                                         .watch_for_loss = watch_for_lost_terms};
   return rules;
 }

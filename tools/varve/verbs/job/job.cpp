@@ -53,6 +53,9 @@ constexpr std::array k_job_usages = {
     JobUsage{"resume", "QUEUE", "lets the jobs of a paused queue start again."},
     JobUsage{"schedules", "", "prints each schedule with its next due time."},
     JobUsage{"unschedule", "ID", "ends a schedule. The jobs that it has inserted stay."},
+    JobUsage{"reschedule", "ID",
+             "declares a schedule as a backup or another queue has it, as after a repair that has "
+             "lost it. Due times that have passed get no job."},
     JobUsage{"serve", "",
              "owns the store until it is interrupted, runs its schedules, and serves varve.tasks "
              "and Tay's SDK on a Unix socket. It prints failed runs and refused jobs to stderr. On "
@@ -164,6 +167,9 @@ Result<void> check_job_usage(const Session& session) {
   if (action == "add" && !session.has("worker")) {
     return job_usage_error("--worker is missing");
   }
+  if (action == "reschedule" && session.arguments().value("from").empty()) {
+    return job_usage_error("--from is missing");
+  }
   if (session.has("always") && !session.has("after")) {
     return job_usage_error("--always needs --after");
   }
@@ -212,6 +218,12 @@ Result<model::JobChange> job_change(const Session& session) {
     out.filter.id = arguments.operands.size() > 2 ? arguments.operands.back() : "";
     out.filter.held = true;
     out.only_count = arguments.has("dry-run");
+    return out;
+  }
+  if (action == "reschedule") {
+    out.action = Action::reschedule;
+    out.id = arguments.operands.back();
+    out.from = arguments.value("from");
     return out;
   }
   if (action != "add" && arguments.operands.size() == 2) {
@@ -336,6 +348,8 @@ Result<int> perform_job_action(Session& session, const std::string& path) {
                         terminal::counted(*count->as_uint64(), "job") + '\n');
   } else if (action == "unschedule") {
     session.out().print(terminal::printable(change.id) + " cancelled\n");
+  } else if (action == "reschedule") {
+    session.out().print(terminal::printable(change.id) + " scheduled\n");
   } else {
     const std::string& id = *done.detail.find("job_id")->as_text();
     const std::string& state = *done.detail.find("state")->as_text();
@@ -377,7 +391,8 @@ const Registration k_job({
                  {"job pause jobs bulk", "hold a queue back"},
                  {"job resume jobs bulk", "let it continue"},
                  {"job schedules jobs", "show when each schedule runs next"},
-                 {"job unschedule jobs ID", "end a schedule"}},
+                 {"job unschedule jobs ID", "end a schedule"},
+                 {"job reschedule jobs ID --from BACKUP", "take a lost schedule from a backup"}},
     .options =
         {{"create", "",
           "serve: as for varve.tasks, create a missing store (with a retention of 7d by default)"},
@@ -386,7 +401,7 @@ const Registration k_job({
           "600 660"},
          {"http", "SOCKET|ADDR:PORT",
           "serve: also serve Tay's HTTP protocol, on a Unix socket with the same mode, or on a "
-          "loopback address, which admits every local user"},
+          "loopback address, for the users who have access to the queue"},
          {"crash-counts-as-attempt", "",
           "serve: every run whose worker or server dies uses an attempt, and not only that of the "
           "job that is found to cause the crashes"},
@@ -433,6 +448,7 @@ const Registration k_job({
          {"held", "",
           "list, retry, cancel, release: only jobs that a repair or a salvage has held"},
          {"dry-run", "", "retry, cancel, release: only count the jobs that the filters select"},
+         {"from", "BACKUP", "reschedule: the backup or the queue that has the schedule"},
          {"long", "", "list: all columns, with times and errors"},
          {"limit", "N", "list: at most N jobs"},
          {"newest", "", "list: the newest jobs first"},

@@ -86,9 +86,14 @@ std::string restore_text(const Session& session, const store::Salvaged& salvaged
 }  // namespace
 
 std::string with_store_named(std::string message, const std::string& path) {
-  constexpr std::string_view k_placeholder = " STORE --";
-  if (const std::size_t at = message.find(k_placeholder); at != std::string::npos) {
-    message.replace(at, k_placeholder.size(), ' ' + shell_word(path) + " --");
+  constexpr std::string_view k_command = "`varve ";
+  constexpr std::string_view k_placeholder = " STORE";
+  for (std::size_t start = message.find(k_command); start != std::string::npos;
+       start = message.find(k_command, start + 1)) {
+    const std::size_t end = message.find('`', start + 1);
+    if (const std::size_t at = message.find(k_placeholder, start); at < end) {
+      message.replace(at, k_placeholder.size(), ' ' + shell_word(path));
+    }
   }
   return message;
 }

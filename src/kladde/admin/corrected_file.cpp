@@ -22,7 +22,14 @@ Result<std::unique_ptr<CorrectedFile>> CorrectedFile::reopen(io::FileSystem& fil
 
 Result<std::size_t> CorrectedFile::read_at(std::span<std::byte> buffer,
                                            std::uint64_t offset) const {
-  VARVE_ASSIGN(const std::size_t got, inner().read_at(buffer, offset));
+  VARVE_ASSIGN(std::size_t got, inner().read_at(buffer, offset));
+  if (completes_page && got < buffer.size()) {
+    VARVE_ASSIGN(const io::FileIdentity whole, identity());
+    const std::size_t end =
+        std::clamp<std::uint64_t>(whole.size_bytes, offset + got, offset + buffer.size()) - offset;
+    std::ranges::fill(buffer.subspan(got, end - got), std::byte{0});
+    got = end;
+  }
   const std::uint64_t from = std::max<std::uint64_t>(offset, k_first_free_page * k_page_bytes);
   if (saved && from < offset + got) {
     VARVE_TRY(saved->read_at(buffer.first(got).subspan(from - offset), from));
@@ -31,6 +38,14 @@ Result<std::size_t> CorrectedFile::read_at(std::span<std::byte> buffer,
     buffer[at->first - offset] = at->second;
   }
   return got;
+}
+
+Result<io::FileIdentity> CorrectedFile::identity() const {
+  VARVE_ASSIGN(io::FileIdentity file, inner().identity());
+  if (completes_page) {
+    file.size_bytes = (file.size_bytes + k_page_bytes - 1) / k_page_bytes * k_page_bytes;
+  }
+  return file;
 }
 
 Result<void> CorrectedFile::correct(std::uint64_t page) {

@@ -20,11 +20,13 @@ class CorrectedFile final : public io::ForwardingFile {
                                                        const io::File& verified);
 
   Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset) const override;
+  Result<io::FileIdentity> identity() const override;
   // Corrects a table or data page if one flipped bit explains its checksum.
   Result<void> correct(std::uint64_t page);
 
   std::map<std::uint64_t, std::byte> bytes;  // by file offset
   std::unique_ptr<io::File> saved;           // if set, it supplies the pages after the headers
+  bool completes_page = false;               // a partial last page continues with zeros
 };
 
 }  // namespace varve::kladde

@@ -21,6 +21,9 @@
 // A copy's newer header is also proven if both have the same older one, and the store has pages of
 // the flush between the two, all of which the copy has too.
 //
+// A file that was cut is compared as if it had zeros in place of its end. If its journal may have
+// been there, each offer is marked as an end, or the filled file would hide that loss.
+//
 // Each converted file of the span revision has the same epoch, and often the same header, so there
 // only a page's own checksum is a proof. The other pages of an equal header are offered unproven.
 #include <algorithm>
@@ -381,7 +384,8 @@ Result<bool> offer_span_pages(model::FillWork& work, model::FileWindow& store,
   return !offers.empty();
 }
 
-Result<void> prove_pages(model::FillWork& work) {
+// The store lacks the pages from `first_absent` on, and `work` shows zeros there.
+Result<void> prove_pages(model::FillWork& work, std::uint64_t first_absent = UINT64_MAX) {
   VARVE_ASSIGN(model::FileWindow store, work.in_store(""));
   VARVE_ASSIGN(model::FileWindow copy, work.in_copy(""));
   VARVE_ASSIGN(const SavedJournal journal, read_saved_journal(work, store, copy));
@@ -404,7 +408,6 @@ Result<void> prove_pages(model::FillWork& work) {
   bool diverges = false;
   Candidates candidates;
   std::vector<PageNumber> damaged;  // also those that a damaged table page hides
-  // A shortened file stays short: with its pages back, a lost journal would pass for an empty one.
   const std::uint64_t pages = std::min(copy.file.size, store.file.size) / k_page_bytes;
   for (std::uint64_t number = 0; number < pages; ++number) {
     VARVE_ASSIGN(const auto own, intact_page(store, number));
@@ -413,7 +416,7 @@ Result<void> prove_pages(model::FillWork& work) {
       if (number >= k_slot_count) {
         damaged.push_back(static_cast<PageNumber>(number));
       }
-      if (faulty.contains(number)) {
+      if (faulty.contains(number) || number >= first_absent) {
         candidates.emplace(number, *std::move(good));
       }
     } else if (good && own && own->epoch == good->epoch) {
@@ -451,6 +454,52 @@ Result<void> prove_pages(model::FillWork& work) {
   return {};
 }
 
+// A writer shortens the file too, but leaves neither a partial page nor a reference past its end.
+bool was_cut(const model::FillSurvey& survey, std::uint64_t file_bytes) {
+  const auto names_absent_page = [file_bytes](const Finding& fault) {
+    return fault.code == word::reference ||
+           (fault.code == word::not_a_tree && fault.actual.value >= file_bytes / k_page_bytes);
+  };
+  return std::ranges::any_of(survey.faults, names_absent_page) ||
+         (file_bytes % k_page_bytes != 0 && !survey.faults.empty());
+}
+
+Result<bool> may_lack_journal(const model::FillWork& work, std::uint64_t file_bytes) {
+  VARVE_ASSIGN(const auto file, work.files.open_file(work.store, io::OpenMode::read));
+  VARVE_ASSIGN(const Slots slots, read_slots(*file));
+  VARVE_ASSIGN(const bool has_spans, is_typed_span_file(*file, work.request.max_memory_bytes));
+  if (!slots.governing || has_spans) {
+    return true;
+  }
+  const Header& header = slots.slot[*slots.governing].header;
+  PageReader pages(*file, file_bytes / k_page_bytes);
+  JournalWalker walker(pages, header.epoch + 1, header.journal_pointer,
+                       work.request.max_memory_bytes);
+  VARVE_TRY(checksums_to_end(walker));
+  return walker.stop_reason() == StopReason::pointer_past_end ||
+         walker.stop_reason() == StopReason::next_past_end;
+}
+
+Result<void> prove_pages_of_cut_file(model::FillWork& work, std::uint64_t file_bytes,
+                                     std::uint64_t copy_bytes) {
+  model::Overlay extended(work.files);
+  VARVE_TRY(extended.add(work.store, {.min_file_bytes = copy_bytes}));
+  model::FillWork with_zeros{extended,  work.store,   work.copy_files,
+                             work.copy, work.request, work.survey};
+  VARVE_TRY(prove_pages(with_zeros, file_bytes / k_page_bytes));
+  VARVE_ASSIGN(const bool is_end, may_lack_journal(work, file_bytes));
+  for (model::Offer& offer : with_zeros.offers) {
+    model::Patch& patch = offer.patch;
+    const std::uint64_t end = patch.offset + patch.length;
+    if (end > file_bytes) {
+      patch.min_file_bytes = (end + k_page_bytes - 1) / k_page_bytes * k_page_bytes;
+      offer.is_end = is_end;
+    }
+    work.offers.push_back(std::move(offer));
+  }
+  return {};
+}
+
 // A doubtful page is worth nothing if the salvage of a span file corrects every fault without it.
 Result<void> withdraw_needless_guesses(model::FillWork& work) {
   const model::FillSurvey& survey = work.survey;
@@ -469,7 +518,13 @@ Result<void> withdraw_needless_guesses(model::FillWork& work) {
 // are not counted.
 struct DocumentFillRules final : model::FillRules {
   Result<void> make_offers(model::FillWork& work) const override {
-    VARVE_TRY(prove_pages(work));
+    VARVE_ASSIGN(const io::FileIdentity store, work.files.identity_of(work.store));
+    VARVE_ASSIGN(const io::FileIdentity copy, work.copy_files.identity_of(work.copy));
+    if (copy.size_bytes > store.size_bytes && was_cut(work.survey, store.size_bytes)) {
+      VARVE_TRY(prove_pages_of_cut_file(work, store.size_bytes, copy.size_bytes));
+    } else {
+      VARVE_TRY(prove_pages(work));
+    }
     return withdraw_needless_guesses(work);
   }
 };

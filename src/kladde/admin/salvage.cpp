@@ -229,7 +229,7 @@ class Salvage {
           return;
         }
         hole_bytes_ += run.size;
-        report_.absent_bytes += run.address >= world_.file_bytes ? run.size : 0;
+        report_.absent_bytes += run.address >= source_.stored_bytes ? run.size : 0;
         if (++count <= k_most_holes) {
           holes.push(Json::object()
                          .set("id", std::uint64_t{id})
@@ -369,9 +369,11 @@ class Salvage {
     }
     VARVE_TRY(store_->commit(damage_->repair));
     // Otherwise the loss of a header or of the journal's end would bring the damage back.
-    return world_.bad_pages.empty() && damage_->values.empty() && damage_->from_backup.empty()
-               ? Result<void>()
-               : StoreCore::of(*store_).flush_to_both_slots();
+    if (source_.taken.lost_data_pages() == 0 && damage_->values.empty() &&
+        damage_->from_backup.empty()) {
+      return {};
+    }
+    return StoreCore::of(*store_).flush_to_both_slots();
   }
 
   static std::string describe(const DamagedValue& value) {
@@ -386,7 +388,7 @@ class Salvage {
   // What becomes of every page.
   Result<void> take_pages() {
     VARVE_ASSIGN(const auto ranges, salvaged_ranges(source_, journal_));
-    return report_ranges(ranges, *source_.stored, world_.file_bytes, output_, report_);
+    return report_ranges(ranges, *source_.stored, source_.stored_bytes, output_, report_);
   }
 
   // The bytes get a new checksum, so they come from a page that was verified after it was read.
@@ -541,7 +543,9 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
         SalvageReport report;
         report.path = path;
         report.format = "kladde";
-        report.verdict = verified.verdict;
+        // Readers have shown an older state.
+        report.verdict =
+            source.has_transactions_in_partial_page ? Verdict::damaged : verified.verdict;
         std::uint64_t first_epoch = 0;
         if (output != nullptr) {
           VARVE_ASSIGN(first_epoch, first_epoch_of_copy(files, source, request, report));

@@ -113,8 +113,7 @@ void offer_other_ways(const SalvageSource& source, const SalvageRequest& request
   }
   // Without types, only the pages show whether the other world is worth a look.
   const auto may_be_better = [&](const LookedAtWorld& other) {
-    return typed || (other.table_whole &&
-                     other.world.bad_pages.count() < source.taken.world.bad_pages.count());
+    return typed || (other.table_whole && other.lost_data_pages() < source.taken.lost_data_pages());
   };
   if (source.other && may_be_better(*source.other) && !request.options.contains("world")) {
     added.emplace("world", source.load.generation == Generation::older ? "newer" : "older");

@@ -218,11 +218,17 @@ Result<void> report_ranges(std::span<const SalvagedRange> ranges, const io::File
   };
   std::uint64_t end = 0;
   for (const SalvagedRange& said : ranges) {
-    SalvageRange range = model::make_range({}, said.offset, said.length, said.fate.unit,
+    // A partial last page that was completed for nothing is reported below.
+    const bool is_unused = said.fate.fate == Fate::rebuilt && said.fate.reason.empty();
+    const std::uint64_t limit = file_bytes - (is_unused ? file_bytes % k_page_bytes : 0);
+    if (said.offset >= limit) {
+      break;
+    }
+    end = std::min(said.offset + said.length, limit);
+    SalvageRange range = model::make_range({}, said.offset, end - said.offset, said.fate.unit,
                                            said.fate.fate, std::string(said.fate.reason));
     range.records = said.records;
     VARVE_TRY(save(std::move(range)));
-    end = said.offset + said.length;
   }
   if (file_bytes > end) {
     VARVE_TRY(save(model::make_range({}, end, file_bytes - end, "partial page", Fate::rebuilt,

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/salvage_context.hpp"
 #include "kladde/admin/corrected_file.hpp"
 #include "kladde/codec/record_count.hpp"
 #include "kladde/codec/roots.hpp"
@@ -24,22 +25,35 @@ Result<std::optional<LookedAtWorld>> look_at_world(const io::File& file,
   FindingList findings;
   std::string limit;
   model::FindingTap limits = watch_limits(findings, limit);
-  VARVE_ASSIGN(auto world, load_world(file, tables_only, Policy::report(limits)));
+  VARVE_ASSIGN(const io::FileIdentity identity, file.identity());
+  const auto is_of_absent_data = [&identity](const Finding& finding) {
+    return finding.code == word::reference &&
+           finding.actual.value >=
+               std::max<std::uint64_t>(identity.size_bytes / k_page_bytes, k_first_free_page);
+  };
+  LookedAtWorld out;
+  std::uint64_t absent_references = 0;
+  model::FindingTap absences(&limits, [&](const Finding& finding) {
+    if (is_of_absent_data(finding)) {
+      out.absent_pages.insert(finding.actual.value);
+      ++absent_references;
+    }
+  });
+  VARVE_ASSIGN(auto world, load_world(file, tables_only, Policy::report(absences)));
   if (!limit.empty()) {
     return fail(ErrorCode::limit, word::limit, limit, file.path());
   }
   if (!world) {
     return std::nullopt;
   }
-  LookedAtWorld out;
-  out.table_whole = findings.errors() == 0;
+  out.table_whole = findings.errors() == absent_references;
+  out.reaches_past_end = absent_references != 0;
   for (const Finding& finding : findings.findings()) {
     const std::uint64_t page = finding.offset / k_page_bytes;
-    if (page >= k_first_free_page) {
+    if (page >= k_first_free_page && !is_of_absent_data(finding)) {
       out.bad_tables.try_emplace(page, finding.code);
     }
-    if ((finding.code == word::reference || finding.code == word::not_a_tree) &&
-        finding.actual.value >= world->page_count) {
+    if (finding.code == word::not_a_tree && finding.actual.value >= world->page_count) {
       out.reaches_past_end = true;
     }
   }
@@ -60,7 +74,7 @@ Result<std::uint64_t> whole_allocations(const io::File& file, const LoadRequest&
       std::ranges::count_if(ids, [&](Id id) { return is_whole(world, state, id); }));
 }
 
-bool all_holds(const LookedAtWorld& of) { return of.table_whole && of.world.bad_pages.empty(); }
+bool all_holds(const LookedAtWorld& of) { return of.table_whole && of.lost_data_pages() == 0; }
 
 // Whether the file as it stands shows all that was acknowledged, whatever a mended header says: a
 // writer may have gone on from the world before.
@@ -116,14 +130,36 @@ Result<bool> leads_to(SalvageSource& source, const LookedAtWorld& older, const W
 
 // A journal that leads past the end of the file is ordinarily empty or finished. That no longer
 // follows once the file is known to have been longer, and no writer leaves a partial page.
-Result<bool> has_cut_off_journal(const SalvageSource& source, const LookedAtWorld& newest) {
-  if (!newest.reaches_past_end && newest.world.file_bytes % k_page_bytes == 0) {
-    return false;
+Result<void> examine_cut(SalvageSource& source, const LookedAtWorld& newest) {
+  if (!newest.reaches_past_end && source.stored_bytes % k_page_bytes == 0) {
+    return {};
   }
   FindingList ignored(0);
   VARVE_ASSIGN(const Journal journal,
                read_journal(*source.file, newest.world, source.load, Policy::report(ignored), {}));
-  return journal.stop == StopReason::pointer_past_end || journal.stop == StopReason::next_past_end;
+  const auto is_cut = [&source](PageNumber page) {
+    return page >= source.stored_bytes / k_page_bytes;
+  };
+  source.is_journal_cut_off =
+      source.is_journal_cut_off || journal.stop == StopReason::pointer_past_end ||
+      journal.stop == StopReason::next_past_end || std::ranges::any_of(journal.reached, is_cut);
+  source.has_transactions_in_partial_page =
+      journal.transactions != 0 && std::ranges::any_of(journal.pages, is_cut);
+  return {};
+}
+
+// What is left of the last page may be all that it had, or some transactions of the journal.
+Result<void> complete_last_page(io::FileSystem& files, const std::string& path,
+                                SalvageSource& source) {
+  VARVE_ASSIGN(const io::FileIdentity identity, source.stored->identity());
+  source.stored_bytes = identity.size_bytes;
+  if (identity.size_bytes % k_page_bytes != 0) {
+    VARVE_ASSIGN(auto file, CorrectedFile::reopen(files, path, *source.stored));
+    file->completes_page = true;
+    source.file = file.get();
+    source.corrected_file = std::move(file);
+  }
+  return {};
 }
 
 // Corrects the pages of a typed file that have one flipped bit. Each round can reveal the pages
@@ -146,7 +182,8 @@ Result<void> correct_bits(io::FileSystem& files, const std::string& path, const 
   if (!is_typed && !saved) {
     return {};
   }
-  VARVE_ASSIGN(auto file, CorrectedFile::reopen(files, path, *source.file));
+  VARVE_ASSIGN(auto file, CorrectedFile::reopen(files, path, *source.stored));
+  file->completes_page = true;
   file->saved = std::move(saved);
   for (unsigned round = 0; is_typed && round < k_max_rounds; ++round) {
     VARVE_ASSIGN(const auto seen, look_at_world(*file, load));
@@ -180,10 +217,16 @@ Result<SalvageSource> open_salvage_source(io::FileSystem& files, const std::stri
   source.stored = source.file = &view.file();
   source.load.max_memory_bytes = request.max_memory_bytes;
   source.load.threads = request.threads;
+  VARVE_TRY(complete_last_page(files, path, source));
+  // A fill has made the file longer again.
+  source.is_journal_cut_off = model::context_of(request).lost_end_bytes.has_value();
   VARVE_ASSIGN(source.governing, governing_epoch(*source.file));
   VARVE_ASSIGN(const bool came_back, mend(source));
   LoadRequest load = source.load;
   auto verified = view.take_world();
+  if (source.corrected_file) {
+    verified.reset();  // it lacks the last page
+  }
   if (!verified || came_back || !verified->bad_pages.empty()) {
     VARVE_TRY(correct_bits(files, path, load, came_back, source));
   }
@@ -192,7 +235,6 @@ Result<SalvageSource> open_salvage_source(io::FileSystem& files, const std::stri
   if (verified && !would_drop && !came_back && source.corrected.empty() &&
       first == Generation::newer && source.governing == verified->header.epoch) {
     source.taken = {*std::move(verified), true, {}};
-    VARVE_ASSIGN(source.is_journal_cut_off, has_cut_off_journal(source, source.taken));
     if (!source.taken.world.bad_pages.empty()) {
       load.generation = Generation::older;
       VARVE_ASSIGN(source.other, look_at_world(*source.file, load));
@@ -201,7 +243,7 @@ Result<SalvageSource> open_salvage_source(io::FileSystem& files, const std::stri
   }
   VARVE_ASSIGN(auto newer, look_at_world(*source.file, load));
   if (newer) {
-    VARVE_ASSIGN(source.is_journal_cut_off, has_cut_off_journal(source, *newer));
+    VARVE_TRY(examine_cut(source, *newer));
   }
   load.generation = Generation::older;
   std::optional<LookedAtWorld> older;

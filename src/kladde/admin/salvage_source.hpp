@@ -5,6 +5,7 @@
 #include <array>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "engine/function_sink.hpp"
@@ -27,6 +28,10 @@ struct LookedAtWorld {
   // Pages that its table was complained about for, and the words.
   std::map<std::uint64_t, std::string> bad_tables;
   bool reaches_past_end = false;  // its table names a page that the file does not have
+  // The data pages among those. They are lost like damaged ones, and the table is still intact.
+  std::set<std::uint64_t> absent_pages = {};
+
+  std::uint64_t lost_data_pages() const { return world.bad_pages.count() + absent_pages.size(); }
 };
 
 struct SalvageSource {
@@ -44,6 +49,9 @@ struct SalvageSource {
   std::uint64_t undone_records = 0;  // that it lacks otherwise; 0 if the headers do not say
   // The file was shortened, and the newest journal may have been in the part that is gone.
   bool is_journal_cut_off = false;
+  // `file` completes a partial last page with zeros. Readers ignore that page.
+  std::uint64_t stored_bytes = 0;
+  bool has_transactions_in_partial_page = false;
   // The other header's world, unless the newer one was taken, as it stands, and all of it holds:
   // then nothing is missing. What only this world has goes to lost+found.
   std::optional<LookedAtWorld> other;

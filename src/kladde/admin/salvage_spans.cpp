@@ -231,7 +231,8 @@ class SpanSalvage {
   }
 
   Result<void> state_loss(SalvageReport& report) const {
-    report.absent_unknown = lacks_flush_ || taken_.other_slot == OtherSlot::may_hide_state;
+    report.absent_unknown = lacks_flush_ || taken_.other_slot == OtherSlot::may_hide_state ||
+                            model::context_of(request_).lost_end_bytes;
     report.unknown_records += taken_.torn_at ? 1 : 0;
     if (!report.absent_unknown && !taken_.torn_at) {
       return {};

@@ -12,6 +12,7 @@
 #include "jss/commands/deletions.hpp"
 #include "jss/format.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "jss/read/note_file.hpp"
 #include "jss/read/segment_directory.hpp"
 
 namespace varve::jss {
@@ -110,9 +111,31 @@ Result<bool> has_expired_up_to(const model::CopyPair& pair, std::uint64_t seq) {
   return removed && removed->max_seq >= seq;
 }
 
+// Whether segments may have left the later copy on purpose. Only a recorder notes that, and
+// `verify` compares its note with the segments. A server, a mirror and an operator leave no note,
+// but the earlier copy shows whether the operator has removed any before.
+Result<bool> may_have_retention(const model::CopyPair& pair) {
+  if (pair.then.first_segment != 0U) {
+    return true;
+  }
+  VARVE_ASSIGN(const StorePlace place, open_place(pair.files, pair.later));
+  if (!place.is_archive() || !place.prefix.empty()) {
+    return true;
+  }
+  VARVE_ASSIGN(const auto entries, place.directory->list());
+  return std::ranges::any_of(entries, [](const io::DirectoryEntry& entry) {
+    return entry.name == k_record_note_name || entry.name == k_retention_note_name ||
+           entry.name == ".varve-mirror";
+  });
+}
+
 }  // namespace
 
 Result<model::Succession> judge_removed_rows(const model::CopyPair& pair) {
+  if (pair.shared == nullptr && pair.now.first_segment > pair.then.first_segment) {
+    VARVE_ASSIGN(const bool may_have_expired, may_have_retention(pair));
+    return may_have_expired ? model::Succession::undecided : model::Succession::unexplained;
+  }
   // Without a row in common, the note and the tombstones may be those of another history.
   const model::SharedHistory* const shared = pair.shared;
   if (shared == nullptr || !shared->proven_to || shared->lacking.size() != shared->lacking_count) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/backup/backup_directory.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "engine/backup/catalogue_check.hpp"
@@ -67,6 +68,17 @@ class BackupView final : public model::ForwardingView {
 };
 
 }  // namespace
+
+Result<bool> has_rotted(const Format& format, io::FileSystem& files, const std::string& place) {
+  const auto catalogue = model::read_catalogue(files, place);
+  if (!catalogue || !catalogue->valid) {
+    return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
+  }
+  VARVE_ASSIGN(const auto differences,
+               model::check_catalogue(files, io::join(place, catalogue->store), *catalogue, false,
+                                      format.descriptor().explain_backup_differences));
+  return std::ranges::count(differences, Severity::error, &Finding::severity) != 0;
+}
 
 std::string store_id_of(const Format& format, io::FileSystem& files, const std::string& path) {
   const auto view = format.open(files, path, {});

@@ -28,6 +28,10 @@ inline std::optional<std::string> store_in_backup(io::FileSystem& files,
 Result<std::unique_ptr<StoreView>> open_view(const Format& format, io::FileSystem& files,
                                              const std::string& path, const OpenOptions& options);
 
+// Whether the backup in the directory `place` differs from its catalogue in a way that no writer
+// explains. It reads every file. Rot can make either of two copies seem to have lost records.
+Result<bool> has_rotted(const Format& format, io::FileSystem& files, const std::string& place);
+
 // Empty if the format has none, or the store does not show it.
 std::string store_id_of(const Format& format, io::FileSystem& files, const std::string& path);
 

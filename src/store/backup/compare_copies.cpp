@@ -17,9 +17,6 @@ namespace {
 
 using model::Succession;
 
-// A log that was truncated more often than this may have forgotten its lowest cut.
-constexpr std::uint64_t k_max_known_truncations = 4;
-
 bool lists(const std::vector<model::LogGap>& gaps, const model::Gap& gap) {
   return std::ranges::count(gaps, gap.id(), &model::Gap::id) != 0;
 }
@@ -49,23 +46,12 @@ class CopyComparison {
     if (pair_.then.store != 0 && pair_.now.store != 0 && pair_.then.store != pair_.now.store) {
       return Succession::lost;
     }
-    if (pair_.now.epoch != pair_.then.epoch ||
-        model::CursorMaker(format_, before_.schema(Face::log)).counts_rows()) {
-      return by_format();
+    VARVE_ASSIGN(const Succession found, by_end());
+    if (found >= Succession::unexplained) {
+      return found;
     }
-    const std::uint64_t cut = pair_.now.truncations.lowest_since(pair_.then.truncations.count());
-    if (cut <= pair_.then.first) {
-      return Succession::undecided;
-    }
-    const bool was_cut = cut != UINT64_MAX;
-    VARVE_ASSIGN(const auto end,
-                 model::cursor_up_to(was_cut ? cut - 1 : cut, pair_.then, format_, before_));
-    if (!end) {
-      VARVE_TRY(require_readable(before_));
-      return Succession::contained;
-    }
-    VARVE_ASSIGN(const Succession found, by_record(*end));
-    return was_cut ? std::max(found, Succession::undecided) : found;
+    VARVE_ASSIGN(const bool is_start_lost, has_lost_first_segment());
+    return is_start_lost ? Succession::unexplained : found;
   }
 
   Result<bool> lacks_only_closed_gaps() {
@@ -102,6 +88,45 @@ class CopyComparison {
   }
 
  private:
+  // Step 5.
+  Result<bool> has_lost_first_segment() const {
+    if (pair_.then.first_segment != 0U || pair_.now.first_segment.value_or(0) == 0) {
+      return false;
+    }
+    VARVE_ASSIGN(const Succession found, by_format());
+    if (found != Succession::unexplained) {
+      return false;
+    }
+    ScanRequest request;  // an empty segment is no loss
+    if (pair_.now.first != 0) {
+      request.predicate.seq_last = pair_.now.first - 1;
+    }
+    request.limit = 1;
+    VARVE_ASSIGN(const ScanSummary saved, count(before_, request));
+    return saved.rows != 0;
+  }
+
+  // Steps 1 to 4.
+  Result<Succession> by_end() const {
+    if (pair_.now.epoch != pair_.then.epoch ||
+        model::CursorMaker(format_, before_.schema(Face::log)).counts_rows()) {
+      return by_format();
+    }
+    const std::uint64_t cut = pair_.now.truncations.lowest_since(pair_.then.truncations.count());
+    if (cut <= pair_.then.first) {
+      return Succession::undecided;
+    }
+    const bool was_cut = cut != UINT64_MAX;
+    VARVE_ASSIGN(const auto end,
+                 model::cursor_up_to(was_cut ? cut - 1 : cut, pair_.then, format_, before_));
+    if (!end) {
+      VARVE_TRY(require_readable(before_));
+      return Succession::contained;
+    }
+    VARVE_ASSIGN(const Succession found, by_record(*end));
+    return was_cut ? std::max(found, Succession::undecided) : found;
+  }
+
   // The sorted numbers of the earlier copy's records in the gaps that were closed after it.
   Result<std::vector<std::uint64_t>> records_in_closed_gaps() const {
     VARVE_ASSIGN(auto known, model::list_gaps(before_));
@@ -149,8 +174,7 @@ class CopyComparison {
 
   // The answer if the later log has another record under a number of the earlier one.
   Succession after_parting() const {
-    const bool may_be_cut =
-        pair_.now.truncations.count() > pair_.then.truncations.count() + k_max_known_truncations;
+    const bool may_be_cut = !pair_.now.truncations.knows_all_since(pair_.then.truncations.count());
     return may_be_cut ? Succession::undecided : Succession::lost;
   }
 

@@ -8,6 +8,7 @@
 // (engine/backup/shared_history.hpp).
 // 4. For what the later log lacks, the format compares the two in its own terms: a queue's jobs, a
 //    document's pages, an archive's retention and compaction.
+// 5. An archive that has had no retention must still have its first segment.
 //
 // A server's data directory is compared tenant by tenant.
 #pragma once

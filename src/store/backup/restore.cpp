@@ -28,6 +28,7 @@
 #include "model/job_queue_format.hpp"
 #include "model/newer_data.hpp"
 #include "store/backup/backup_directory.hpp"
+#include "store/backup/backup_pins.hpp"
 #include "store/backup/backup_series.hpp"
 #include "store/backup/backup_verdict.hpp"
 #include "store/backup/restore_places.hpp"
@@ -502,6 +503,8 @@ class Restorer {
 Result<Restored> restore(std::span<const Format* const> formats, io::FileSystem& files,
                          const RestoreRequest& request) {
   VARVE_ASSIGN(RestoreSource source, find_restore_source(formats, files, request.backup));
+  BackupPins pins(files);
+  pins.pin(source.directory);  // if it is gone, the restore fails by itself
   return Restorer(formats, files, request, std::move(source)).run();
 }
 

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <map>
 #include <ranges>
 #include <set>
 #include <utility>
@@ -20,6 +21,7 @@
 #include "model/newer_data.hpp"
 #include "model/repair_advice.hpp"
 #include "store/backup/backup_directory.hpp"
+#include "store/backup/backup_pins.hpp"
 #include "store/backup/backup_verdict.hpp"
 #include "store/backup/compare_copies.hpp"
 #include "store/backup/opaque_copies.hpp"
@@ -44,6 +46,10 @@ std::int64_t utc_day_of(std::uint64_t time_us) {
 
 std::int64_t slot_of(std::uint64_t time_us) {
   return std::chrono::microseconds(time_us) / k_backup_slot;
+}
+
+bool shows_loss(const BackupFacts& facts) {
+  return is_held(plan_pruning({&facts, 1}, std::nullopt)[0], facts);
 }
 
 class SeriesPruning {
@@ -96,6 +102,10 @@ class SeriesPruning {
       if (plan[i] == BackupFate::remove && may_remove) {
         const std::string& name = run_.earlier[i].name;
         if (!run_.request.dry_run) {
+          if (is_pinned(run_.files, place_of(name))) {
+            may_remove = keep_pinned(i).has_value();
+            continue;
+          }
           // The new backup may have filled the disk.
           if (auto removed = remove(name); !removed && !is_gone(name)) {
             removed.error().message.insert(
@@ -138,9 +148,10 @@ class SeriesPruning {
     const std::vector<std::size_t> surplus =
         surplus_unverified(facts_, utc_day_of(newest_time_us()));
     for (const std::size_t i : surplus | std::views::reverse) {
-      if (use_of(run_.earlier[i].name, is_continued(i, successor_of(i))) ==
-          BackupFacts::Use::unused) {
-        VARVE_TRY(remove(run_.earlier[i].name));
+      const std::string& name = run_.earlier[i].name;
+      if (use_of(name, is_continued(i, successor_of(i))) == BackupFacts::Use::unused &&
+          !is_pinned(run_.files, place_of(name))) {
+        VARVE_TRY(remove(name));
       }
     }
     return {};
@@ -382,6 +393,54 @@ class SeriesPruning {
     return {};
   }
 
+  // As compare(), but fails if rot in either backup may be all that looks like a loss. After a
+  // repair or a replacement of the store, the earlier one is held even so.
+  Result<void> compare_intact(std::size_t index, const std::string& later,
+                              const Result<model::StoreHistory>& now, bool before_removal) {
+    VARVE_TRY(compare(index, later, now, before_removal));
+    BackupFacts& facts = facts_[index];
+    if (!shows_loss(facts)) {
+      return {};
+    }
+    const auto succession = std::exchange(facts.succession, std::nullopt);
+    if (later != newest_) {
+      VARVE_TRY(require_intact(later));
+    }
+    if (!facts.repaired && !facts.recreated) {
+      VARVE_TRY(require_intact(place_of(run_.earlier[index].name)));
+    }
+    facts.succession = succession;
+    return {};
+  }
+
+  Result<void> require_intact(const std::string& place) {
+    if (!rotted_.contains(place)) {
+      VARVE_ASSIGN(const bool has_changed, has_rotted(run_.format, run_.files, place));
+      rotted_.emplace(place, has_changed);
+    }
+    if (rotted_[place]) {
+      return fail(ErrorCode::damaged, "backup-damaged",
+                  "it has been damaged since it was made, so you can delete it");
+    }
+    return {};
+  }
+
+  // Whether a repair has put this backup in the store's place, or has taken all of it, since the
+  // last run. A hold from before that has served its purpose, and a later one is for a new loss.
+  bool was_just_restored(std::size_t index) const {
+    const auto last = std::ranges::find(run_.earlier, true, &SeriesEntry::verified);
+    if (last == run_.earlier.end() || !run_.history) {
+      return false;
+    }
+    const auto own = recorded_history(place_of(run_.earlier[index].name));
+    const auto known = recorded_history(place_of(last->name));
+    return own && known &&
+           std::ranges::any_of(run_.history->events, [&](const model::StoreEvent& event) {
+             return event.base == own->backup &&
+                    !std::ranges::contains(known->events, event.id, &model::StoreEvent::id);
+           });
+  }
+
   // Only a backup that is still as it was then can have the note with this text.
   Result<std::string> checked_text(const std::string& name) const {
     VARVE_ASSIGN(const std::uint64_t fingerprint, fingerprint_at(place_of(name)));
@@ -421,13 +480,19 @@ class SeriesPruning {
       return {};
     }
     surveyed_[index].is_compared = before_removal;
+    if (facts.held) {
+      facts.held = !was_just_restored(index);
+      auto compared = compare(index, newest_, run_.history, before_removal);
+      facts.held = facts.held || !compared;
+      return compared;
+    }
     // A backup that has rotted since its verification cannot answer for the one before it.
     for (const std::string& next : verified | std::views::reverse) {
-      if (!facts.held && compare(index, next, recorded_history(next), before_removal)) {
+      if (compare_intact(index, next, recorded_history(next), before_removal)) {
         return {};
       }
     }
-    return compare(index, newest_, run_.history, before_removal);
+    return compare_intact(index, newest_, run_.history, before_removal);
   }
 
   // Each backup is compared with the next verified one when that is new, and again once there are
@@ -452,8 +517,7 @@ class SeriesPruning {
       }
       if (facts_[i].verified) {
         verified.push_back(place);
-        precedes_loss =
-            precedes_loss || is_held(plan_pruning({&facts_[i], 1}, std::nullopt)[0], facts_[i]);
+        precedes_loss = precedes_loss || shows_loss(facts_[i]);
       }
     }
     for (std::size_t i = 0; i < facts_.size(); ++i) {
@@ -502,6 +566,11 @@ class SeriesPruning {
     return top->sync();
   }
 
+  Result<void> mark_checked(const std::string& name) const {
+    VARVE_ASSIGN(const std::string text, checked_text(name));
+    return set_note(name, k_checked_name, text);
+  }
+
   // Whether this run's comparison has to stand in for the one before the backup's removal.
   bool has_lasting_check(std::size_t index, bool stays_held) const {
     // The store has its records again, but its successor still lacks them, and by then a drop or a
@@ -523,8 +592,7 @@ class SeriesPruning {
       VARVE_TRY(set_note(entry.name, k_accepted_name, ""));
     }
     if (fate != BackupFate::remove && has_lasting_check(index, held)) {
-      VARVE_ASSIGN(const std::string text, checked_text(entry.name));
-      VARVE_TRY(set_note(entry.name, k_checked_name, text));
+      VARVE_TRY(mark_checked(entry.name));
     }
     if (held != entry.held) {
       VARVE_TRY(set_note(entry.name, k_hold_name, held ? k_hold_text : ""));
@@ -533,6 +601,14 @@ class SeriesPruning {
       VARVE_TRY(set_note(entry.name, k_accepted_name, k_accepted_text));
     }
     return {};
+  }
+
+  // Its successors may go before it does, so this run's comparison has to last.
+  Result<void> keep_pinned(std::size_t index) const {
+    if (!surveyed_[index].is_compared) {
+      return {};
+    }
+    return mark_checked(run_.earlier[index].name);
   }
 
   Result<void> remove(const std::string& name) const {
@@ -594,6 +670,7 @@ class SeriesPruning {
   std::vector<BackupFacts> facts_;  // these two by the index in SeriesRun::earlier
   std::vector<Surveyed> surveyed_;
   std::optional<std::uint64_t> own_id_;
+  std::map<std::string, bool> rotted_;  // by place, as far as that was checked
 };
 
 }  // namespace

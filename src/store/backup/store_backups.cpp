@@ -34,6 +34,7 @@ StoreBackup describe_copy(io::FileSystem& files, const std::string& origin,
       tenant = tenant.empty() ? split.name : io::join(split.name, tenant);
       continue;
     }
+    backup.place = directory;
     backup.created_us = catalogue->created_us;
     backup.is_of_this_path =
         !catalogue->origin.empty() && (origin + '/').starts_with(catalogue->origin + '/');

@@ -37,6 +37,7 @@ struct StoreBackup {
   bool is_given_up = false;
   std::optional<std::string> origin = {};  // see Catalogue; unset for a tenant or a plain copy
   SeenFiles seen = {};
+  std::string place = {};  // the directory with its catalogue; empty for a plain copy
 
   bool can_be_restored() const { return verified && created_us != 0; }
   // Whether a repair may restore it although the operator has not named it.

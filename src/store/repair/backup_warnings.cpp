@@ -70,6 +70,8 @@ bool keeps_original(const RepairSubject& store, const model::StoreHistory& histo
 void warn_of_earlier_loss(const RepairSubject& store, const model::StoreHistory& history,
                           RepairPlan& plan) {
   const bool is_healthy = plan.report.method == RepairMethod::none;
+  const StoreBackup* const newest = store.newest_good_backup();
+  const bool is_backed_up = newest != nullptr && !newest->changes.has_event;  // since its repair
   bool is_first_change = true;
   std::optional<Consequence> warning;
   for (const StoreBackup& backup : store.backups) {
@@ -79,7 +81,7 @@ void warn_of_earlier_loss(const RepairSubject& store, const model::StoreHistory&
     }
     // The mark stays until the next backup, even if the store has taken this one whole since.
     const bool was_taken_whole =
-        backup.id != 0 && !changes.may_have_lost_records() &&
+        backup.id != 0 && !changes.may_have_lost_records() && !is_backed_up &&
         std::ranges::count(history.events, backup.id, &model::StoreEvent::base) != 0;
     const bool is_held = !was_taken_whole && store.files.identity_of(io::join(
                                                  io::split_path(backup.path).parent, k_hold_name));

@@ -124,7 +124,7 @@ class Gatherer {
     }
     VARVE_ASSIGN(RepairBackups found,
                  backups_for_repair(store_.format, store_.files, store_.path,
-                                    store_.request.backups, store_.open, unreadable));
+                                    store_.request.backups, store_.open, unreadable, store_.pins));
     store_.backups = std::move(found.all);
     store_.are_backups_doubtful = found.is_doubtful;
     plan_.passed_over = std::move(found.passed_over);
@@ -140,6 +140,7 @@ class Gatherer {
     }
     const std::string copy = store_path(store_.files, chosen.place);
     VARVE_ASSIGN(StoreBackup named, backup_at(store_.format, store_.files, store_.path, copy));
+    store_.pins.pin(named.place);
     store_.backups = {std::move(named)};
     now_.verdict = Verdict::damaged;
     VARVE_ASSIGN(const bool works, adopt_backup(store_, plan_, {.kind = RepairWay::Kind::restore},

@@ -46,6 +46,7 @@ Result<void> plan_joined_jobs(RepairSubject& store, RepairPlan& plan) {
                 named);
   }
   VARVE_ASSIGN(StoreBackup backup, backup_at(store.format, store.files, store.path, copy));
+  store.pins.pin(backup.place);
   store.backups = {std::move(backup)};
   VARVE_ASSIGN(model::SalvageTrial trial, try_joining(store, copy));
   // They also name what no repair takes, so they matter even if no job changes.

@@ -10,6 +10,7 @@
 #include <iterator>
 #include <map>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -20,6 +21,7 @@
 #include "engine/files/inner_swap.hpp"
 #include "engine/fill/fill_copies.hpp"
 #include "engine/fill/overlay.hpp"
+#include "engine/fill/survey.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/replace/event_journal.hpp"
 #include "io/access.hpp"
@@ -76,17 +78,35 @@ Result<bool> share_most_pages(io::FileSystem& files, const std::string& one,
   }
 }
 
+// The store at a backup's `origin` may be gone, another user's, or no single file. Any other error
+// of the system leaves open whose the backup is.
+bool has_failed_to_read(const Error& error, const std::string& origin) {
+  const int cause = error.system_errno;
+  return model::stops_the_fill(error) && cause != EISDIR && cause != ENOTDIR &&
+         !(cause == EACCES && error.path.starts_with(origin));
+}
+
 // Whether the store is a copy of the one that was backed up, as from a failing disk.
-bool is_copy_of_origin(const Format& format, io::FileSystem& files, const std::string& store,
-                       const StoreBackup& backup, const OpenOptions& options) {
+Result<bool> is_copy_of_origin(const Format& format, io::FileSystem& files,
+                               const std::string& store, const StoreBackup& backup,
+                               const OpenOptions& options) {
   if (!backup.origin || backup.origin->empty()) {
     return false;
   }
-  const model::Kinship kinship =
-      kinship_of(format, files, store, {*backup.origin}, options).value_or(model::Kinship::unknown);
-  return kinship == model::Kinship::continued || kinship == model::Kinship::ahead ||
-         share_most_pages(files, store, *backup.origin).value_or(false) ||
-         share_most_pages(files, store, backup.path).value_or(false);
+  const auto kinship = kinship_of(format, files, store, {*backup.origin}, options);
+  if (kinship == model::Kinship::continued || kinship == model::Kinship::ahead) {
+    return true;
+  }
+  if (!kinship && has_failed_to_read(kinship.error(), *backup.origin)) {
+    return std::unexpected(kinship.error());
+  }
+  for (const std::string& other : {*backup.origin, backup.path}) {
+    const auto shares = share_most_pages(files, store, other);
+    if (shares ? *shares : has_failed_to_read(shares.error(), *backup.origin)) {
+      return shares;
+    }
+  }
+  return false;
 }
 
 // Whether backups from two paths may not both be of one store that was moved or copied in between.
@@ -118,8 +138,9 @@ bool are_of_several_stores(const Format& format, io::FileSystem& files, const Fo
 
 // Several stores of one name may have been moved or copied together, or share the directory of
 // backups. Drops the backups of those that are not this one, and returns whether several are left.
-bool drop_other_namesakes(const Format& format, io::FileSystem& files, const std::string& store,
-                          const OpenOptions& options, std::vector<StoreBackup>& backups) {
+Result<bool> drop_other_namesakes(const Format& format, io::FileSystem& files,
+                                  const std::string& store, const OpenOptions& options,
+                                  std::vector<StoreBackup>& backups) {
   std::map<std::string, const StoreBackup*> newest;
   for (const StoreBackup& backup : backups) {
     if (!backup.is_of_this_path && backup.origin && backup.verified) {
@@ -141,9 +162,15 @@ bool drop_other_namesakes(const Format& format, io::FileSystem& files, const std
     return is_own(one) || is_of_moved_store(files, store, *one);
   };
   if (std::ranges::any_of(left, has_moved)) {
-    std::erase_if(left, [&](const StoreBackup* one) {
-      return !has_moved(one) && !is_copy_of_origin(format, files, store, *one, options);
-    });
+    for (const StoreBackup* const one : std::exchange(left, {})) {
+      bool is_related = has_moved(one);
+      if (!is_related) {
+        VARVE_ASSIGN(is_related, is_copy_of_origin(format, files, store, *one, options));
+      }
+      if (is_related) {
+        left.push_back(one);
+      }
+    }
   }
   bool are_several = are_of_several_stores(format, files, left, options);
   if (are_several && std::ranges::any_of(left, is_own)) {
@@ -160,6 +187,22 @@ bool drop_other_namesakes(const Format& format, io::FileSystem& files, const std
     return one.origin && dropped.contains(*one.origin);
   });
   return are_several;
+}
+
+// Lists the backups again if pruning has removed one before it was pinned.
+Result<std::vector<StoreBackup>> pinned_backups_of(const Format& format, io::FileSystem& files,
+                                                   const std::string& store,
+                                                   const std::string& directory, BackupPins& pins) {
+  constexpr int k_max_listings = 5;
+  constexpr std::size_t k_max_pinned = 100;  // each takes an open file
+  for (int listing = 1;; ++listing) {
+    VARVE_ASSIGN(auto backups, backups_of(format, files, store, directory));
+    if (std::ranges::all_of(backups | std::views::take(k_max_pinned),
+                            [&pins](const StoreBackup& one) { return pins.pin(one.place); }) ||
+        listing == k_max_listings) {
+      return backups;
+    }
+  }
 }
 
 }  // namespace
@@ -194,9 +237,9 @@ std::unexpected<Error> refuse_foreign_backups(const std::string& store,
   return fail(ErrorCode::not_a_store, k_foreign_backups_reason,
               "there is no backup here that is known to be of " + store +
                   ", so nothing was changed; check that the volume is mounted, and name a "
-                  "directory of `varve backup --into` or one backup; if the store was moved or "
-                  "copied, pass --backups or --restore a backup whose backup.json has the former "
-                  "path as its `origin`",
+                  "directory of `varve backup --into`; if the store was moved or copied, name one "
+                  "backup with --backups BACKUP, or with --restore BACKUP if the store is missing; "
+                  "each backup.json has the former path as its `origin`",
               directory);
 }
 
@@ -280,8 +323,8 @@ std::string restore_command(const std::string& store, RepairRequest request,
 Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& files,
                                          const std::string& store, const std::string& directory,
                                          const OpenOptions& options,
-                                         const UnreadableBackups& unreadable) {
-  auto found = backups_of(format, files, store, directory);
+                                         const UnreadableBackups& unreadable, BackupPins& pins) {
+  auto found = pinned_backups_of(format, files, store, directory, pins);
   if (!found && found.error().code == ErrorCode::not_a_store) {
     return refuse_foreign_backups(store, directory);
   }
@@ -303,7 +346,9 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
     return is_no_store;
   });
   // Replicas and clones stay in doubt, since their first records are equal.
-  if (drop_other_namesakes(format, files, store, options, backups)) {
+  VARVE_ASSIGN(const bool are_several,
+               drop_other_namesakes(format, files, store, options, backups));
+  if (are_several) {
     return RepairBackups{std::move(backups), true, std::move(passed_over)};
   }
   std::vector<StoreBackup> own;
@@ -334,9 +379,13 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
     }
     return RepairBackups{std::move(own), false, std::move(passed_over)};
   }
-  const bool is_doubtful = !is_of_moved_store(files, store, others.front()) &&
-                           !is_copy_of_origin(format, files, store, others.front(), options);
-  return RepairBackups{std::move(backups), is_doubtful, std::move(passed_over)};
+  // To name one backup is to say that it is of this store.
+  bool is_related =
+      is_backup_or_its_store(files, directory) || is_of_moved_store(files, store, others.front());
+  if (!is_related) {
+    VARVE_ASSIGN(is_related, is_copy_of_origin(format, files, store, others.front(), options));
+  }
+  return RepairBackups{std::move(backups), !is_related, std::move(passed_over)};
 }
 
 Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::FileSystem& files,
@@ -349,7 +398,11 @@ Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::Fi
     if (!backup.verified || backup.changes.may_have_lost_records()) {
       continue;
     }
-    const auto has_lost = has_lost_records(format, files, store, backup, options);
+    auto has_lost = has_lost_records(format, files, store, backup, options);
+    if (has_lost == true && !backup.place.empty() &&
+        has_rotted(format, files, backup.place) == true) {
+      has_lost = fail(ErrorCode::damaged, "backup-damaged", "the backup has rotted", backup.path);
+    }
     if (has_lost) {
       return *has_lost ? &backup : nullptr;
     }

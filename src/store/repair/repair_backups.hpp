@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "store/backup/backup_pins.hpp"
 #include "store/backup/restore_latest.hpp"
 #include "store/backup/store_backups.hpp"
 #include "store/repair/error_watch.hpp"
@@ -35,11 +36,12 @@ bool take_unreadable_backups(ErrorWatch& files, const std::string& store,
 // For a directory that has no other backup of the store.
 std::unexpected<Error> refuse_unreadable_backup(Error error);
 
-// Fails if `directory` cannot be read, or has no backup that may be of this store.
+// Pins the newest ones. Fails if `directory` cannot be read, or has no backup that may be of this
+// store.
 Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& files,
                                          const std::string& store, const std::string& directory,
                                          const OpenOptions& options,
-                                         const UnreadableBackups& unreadable);
+                                         const UnreadableBackups& unreadable, BackupPins& pins);
 
 // The note on a backup that is passed over for its damage.
 Consequence damaged_backup(const StoreBackup& backup);

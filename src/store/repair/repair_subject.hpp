@@ -11,6 +11,7 @@
 
 #include "engine/replace/salvage_in_place.hpp"
 #include "model/descriptor.hpp"
+#include "store/backup/backup_pins.hpp"
 #include "store/backup/restore.hpp"
 #include "store/backup/store_backups.hpp"
 #include "store/repair/error_watch.hpp"
@@ -35,6 +36,7 @@ struct RepairSubject {
   std::optional<Error> absence = {};          // set if it is
   std::vector<StoreBackup> backups = {};      // the newest first
   bool are_backups_doubtful = false;          // see RepairBackups
+  BackupPins pins{files.inner()};             // of those, while the plan is made and carried out
 
   const model::RepairTraits& traits() const { return format.descriptor().repair; }
 

@@ -183,7 +183,8 @@ Result<std::optional<RestoreCount>> count_restored_records(const Format& format,
   VARVE_ASSIGN(const model::LogExtent now, model::read_extent(*store));
   VARVE_ASSIGN(const std::uint64_t end, end_of_numbers(format, *copy, then));
   // What a truncation has removed from the backup's end must not count as regained.
-  if (now.truncations.lowest_since(then.truncations.count()) < end) {
+  if (const std::uint64_t seen = then.truncations.count();
+      now.truncations.lowest_since(seen) < end || !now.truncations.knows_all_since(seen)) {
     return std::nullopt;
   }
   VARVE_ASSIGN(const model::Kinship kinship, model::kinship_of(format, *copy, *store, options));

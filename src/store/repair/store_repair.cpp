@@ -148,6 +148,11 @@ Result<RepairPlan> plan_repair(RepairSubject& store, const std::string& path) {
   evidence.candidate.report.verdict = evidence.situation.verdict;
   add_changes_since_named_backup(store, evidence.candidate);
   finish_plan(store, evidence.candidate);
+  for (const StoreBackup& backup : store.backups) {  // it may not be among the newest
+    if (std::ranges::contains(evidence.candidate.report.backups_used, backup.path)) {
+      store.pins.pin(backup.place);
+    }
+  }
   return std::move(evidence.candidate);
 }
 

@@ -40,15 +40,12 @@ class LogWriter {
       after_refusal();
       return false;
     }
-    const bool told =
-        text_at((*opened)->opening().written.detail, "warning").contains("used again");
     const auto numbers = (*opened)->numbers();
     if (!now_.succeeded(numbers)) {
-      log_.noted_end = told ? 0 : log_.noted_end;
       after_refusal();
       return false;
     }
-    accept_end(numbers->end, told);
+    accept_end(numbers->end);
     log_.crashed = false;
     may_lack_note_ = now_.is_out_of_space();
     now_.may_lack_reserve = now_.may_lack_reserve && life_.during("full disk");
@@ -192,14 +189,13 @@ class LogWriter {
 
  private:
   // The next record gets this number, although the model had later ones.
-  void accept_end(std::uint64_t end, bool told) {
+  void accept_end(std::uint64_t end) {
     VARVE_RULE(one_meaning, end <= log_.end, std::format("the log ends at record {}", end));
     VARVE_RULE(model, log_.damages != 0 || log_.batch_of(end).first == end,
                std::format("the log ends inside a batch, at record {}", end));
     for (std::uint64_t number = std::max(end, log_.first); number < log_.durable_end; ++number) {
       VARVE_RULE(model, log_.damages != 0, std::format("the durable record {} is gone", number));
-      VARVE_RULE(told_beforehand,
-                 told || (number >= log_.noted_end && life_.excuse("cut end of a log")),
+      VARVE_RULE(told_beforehand, number >= log_.noted_end && life_.excuse("cut end of a log"),
                  std::format("the number {} is used again without a word", number));
       VARVE_RULE(repair_works, log_.hurt.contains(number) || options_.keep_valid_prefix,
                  std::format("the intact record {} is gone", number));

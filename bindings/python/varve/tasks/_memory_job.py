@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The jobs of a queue in memory, and how they wait for each other. The rules are the server's, in
 src/tay/queue/engine/job_graph.hpp and key_table.hpp."""
+import collections
 import dataclasses
+import threading
 import time
+from collections.abc import Iterable
 from typing import Any
 
 from ._info import ENDED
@@ -114,3 +117,43 @@ class Details:
                 if had_ended and one.job.state not in ENDED:
                     resumed.append(one.job)
         return resumed
+
+
+class JobIndex:
+    """Finds the jobs of a MemoryQueue by id and by unique key. Each call gets the queue's list,
+    because a test may have cleared that. For any thread."""
+
+    def __init__(self, details: dict[str, Details]) -> None:
+        self._details, self._lock = details, threading.Lock()
+        self._indexed: list[MemoryJob] = []
+        self._positions: dict[str, int] = {}
+        self._by_key: dict[tuple[str, str], collections.deque[Details]] = {}
+
+    def _follow(self, jobs: list[MemoryJob]) -> None:
+        count = len(self._indexed)
+        if count > len(jobs) or (count and jobs[count - 1] is not self._indexed[-1]):
+            self._indexed, self._positions, self._by_key = [], {}, {}
+        for job in jobs[len(self._indexed):]:
+            self._positions[job.id] = len(self._indexed)
+            self._indexed.append(job)
+            if job.unique is not None:
+                self._by_key.setdefault((job.task, job.unique),
+                                        collections.deque()).append(self._details[job.id])
+
+    def find(self, jobs: list[MemoryJob], ids: Iterable[str]) -> list[MemoryJob]:
+        """In the order of `jobs`, and without the unknown ones."""
+        with self._lock:
+            self._follow(jobs)
+            return [self._indexed[position] for position
+                    in sorted(self._positions[one] for one in ids if one in self._positions)]
+
+    def of_key(self, jobs: list[MemoryJob], task: str, key: str | None) -> list[Details]:
+        """The oldest first. It may omit those that can never run again."""
+        if key is None:
+            return []
+        with self._lock:
+            self._follow(jobs)
+            found = self._by_key.get((task, key), collections.deque())
+            while found and found[0].job.state in ("completed", "cancelled"):
+                found.popleft()
+            return list(found)

@@ -21,7 +21,7 @@ from ._contexts import aenter_lifespans, enter_lifespans
 from ._info import ENDED
 from ._job import CurrentJob, current_job
 from ._log import log
-from ._memory_job import Details, MemoryJob, now_ms
+from ._memory_job import Details, JobIndex, MemoryJob, now_ms
 from ._progress import Reporter
 from ._run import LoopRunner, Outcome, Runner, arun, call_discard_hooks, run
 from ._task import Task
@@ -76,6 +76,8 @@ class MemoryQueue:
         self._test_loop: asyncio.AbstractEventLoop | None = None  # within `async with`
         self._calls: dict[str, Sequence[Call]] = {}  # that each job's last run has left running
         self._details: dict[str, Details] = {}
+        self._index = JobIndex(self._details)
+        self._started: dict[str, Details] = {}  # by id: at least those that execute or still run
         self._deferred: list[MemoryJob] = []  # eager ones, which an async job has enqueued
         self._locked_out: dict[str, list[MemoryJob]] = {}  # by lock: to run after its holder
         self._passed_over: dict[str, MemoryJob] = {}  # by id: to run after the jobs they wait for
@@ -145,6 +147,9 @@ class MemoryQueue:
         while pending:
             self._run_attempts(job := pending.popleft())
             details = self._details[job.id]
+            with self._starting:
+                if job.state != "executing" and not details.is_running:
+                    self._started.pop(job.id, None)
             if self._deferred and not self._defers() and not any(
                     map(self._is_jobs_loop, self._blocked)):
                 pending += self._deferred
@@ -173,26 +178,30 @@ class MemoryQueue:
                 if other.job.state not in ENDED and other.job.id not in needed:
                     needed.add(other.job.id)
                     pending.append(other.job)
-        for one in [one for one in self.jobs if one.id in needed]:
+        for one in self._index.find(self.jobs, needed):
             self._run(one)
 
-    def _jobs_of_key(self, task: str, key: str | None) -> list[Details]:
-        return [self._details[job.id] for job in self.jobs
-                if (job.task, job.unique) == (task, key)] if key is not None else []
-
-    def _key_blockers(self, job: MemoryJob) -> list[Details]:
-        jobs = self._jobs_of_key(job.task, job.unique)
-        older = itertools.takewhile(lambda one: one.job is not job, jobs)
-        return [*(one for one in jobs if one.is_running and one.job is not job),
-                *(one for one in older if one.job.state not in ENDED)]
+    def _key_blockers(self, job: MemoryJob) -> Iterator[Details]:
+        if job.unique is None:
+            return
+        for one in list(self._started.values()):
+            if (one.is_running and one.job is not job
+                    and (one.job.task, one.job.unique) == (job.task, job.unique)):
+                yield one
+        if job.state in ("completed", "cancelled"):  # which the index may lack
+            return
+        for one in self._index.of_key(self.jobs, job.task, job.unique):
+            if one.job is job:
+                return
+            if one.job.state not in ENDED:
+                yield one
 
     def _waits_for_jobs(self, job: MemoryJob) -> bool:
-        return self._details[job.id].waits_for_predecessor() or bool(self._key_blockers(job))
+        return self._details[job.id].waits_for_predecessor() or any(self._key_blockers(job))
 
     def _holder(self, lock: str | None) -> str | None:
-        return next((job.id for job in self.jobs
-                     if job.state == "executing" and self._details[job.id].lock == lock),
-                    None) if lock else None
+        return next((one.job.id for one in list(self._started.values())
+                     if one.job.state == "executing" and one.lock == lock), None) if lock else None
 
     def _may_start(self, job: MemoryJob) -> bool:
         details = self._details[job.id]
@@ -226,6 +235,7 @@ class MemoryQueue:
                 job.state = "executing"
                 details.runs += 1
                 details.is_running = True
+                self._started[job.id] = details
             # As in a worker, the task does not see the context of a web request.
             try:
                 kind, report, error, self._calls[job.id] = contextvars.Context().run(
@@ -270,18 +280,17 @@ class MemoryQueue:
             raise QueueError("a job that waits for others can have at most "
                              f"{_MAX_DEPENDENT_RETRIES} retries, unless it has `always`",
                              "invalid_options")
-        known = {job.id for job in self.jobs}
+        known = {job.id for job in self._index.find(self.jobs, options["after"])}
         for unknown in set(options["after"]) - known - set(request.get("pending", ())):
             raise QueueError(f"cannot wait for job {unknown}, which has expired or was never "
                              "stored", "unknown_job")
         return [self._details[one] for one in options["after"] if one in known]
 
     def _job_to_merge_with(self, request: Message) -> MemoryJob | None:
-        live = [one for one in self._jobs_of_key(request["task"], request["unique"])
-                if one.job.state not in ENDED]
-        if not live:
+        same_key = self._index.of_key(self.jobs, request["task"], request["unique"])
+        newest = next((one for one in reversed(same_key) if one.job.state not in ENDED), None)
+        if newest is None:
             return None
-        newest = live[-1]
         # As text, since Python takes 1, 1.0 and True for equal.
         texts = {json.dumps(args, sort_keys=True) for args in (newest.job.args, request["args"])}
         does_same = len(texts) == 1 and newest.job.state != "executing" and not newest.has_expired()
@@ -327,7 +336,7 @@ class MemoryQueue:
             "attempts": details.attempts, "lock": details.lock,
             "lock_holder": self._holder(details.lock),
             "expires_at": details.expires_at if details.attempted_at is None else None}
-        awaited = [*details.after, *(self._key_blockers(job)[:1] if waits else ())]
+        awaited = [*details.after, *itertools.islice(self._key_blockers(job), int(waits))]
         for one in awaited if job.state not in ("completed", "cancelled") else ():
             if one.standing() != "completed":
                 described.setdefault("after", {}).setdefault(one.standing(), []).append(one.job.id)
@@ -343,8 +352,9 @@ class MemoryQueue:
         if after := request["after"]:
             older = itertools.dropwhile(lambda job: not after.startswith(job.id), older)
             next(older, None)
+        selected = (self._described(job) for job in older if _is_selected(job, request))
         return {"type": "reply", "next": None,
-                "jobs": [self._described(job) for job in older if _is_selected(job, request)]}
+                "jobs": list(itertools.islice(selected, request["limit"]))}
 
     def _retry(self, job: MemoryJob) -> None:
         details = self._details[job.id]
@@ -366,11 +376,13 @@ class MemoryQueue:
     def _answer(self, request: Message) -> Message:
         if request["type"] == "jobs":
             return self._list(request)
+        if request["type"] == "ended_jobs":  # each waiter is to ask, which runs its job
+            return {"type": "reply", "job_ids": request["job_ids"]}
         if request["type"] == "check_job":
             self._predecessors(request)
             return {"type": "reply"}
         found = ([self._enqueue(request)] if request["type"] == "enqueue"
-                 else [one for one in self.jobs if one.id == request["job_id"]])
+                 else self._index.find(self.jobs, [request["job_id"]]))
         if not found:
             raise QueueError(f"the store has no job {request['job_id']}", "unknown_job")
         (job,) = found

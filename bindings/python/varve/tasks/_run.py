@@ -7,6 +7,7 @@ import contextvars
 import inspect
 import re
 import time
+import traceback
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple
 
@@ -15,7 +16,7 @@ from ._contexts import Bridge, Manager, is_async
 from ._handle import failure_of
 from ._info import real_attempt
 from ._job import CurrentJob, GiveUp, RetryLater, job_deadline, running_job
-from ._log import log
+from ._log import log, log_exception
 from ._progress import Reporter, current_reporter
 from ._task import Task
 from ._traces import MAX_ERROR_BYTES, traceback_text
@@ -41,7 +42,11 @@ class Cancelled(BaseException):
     """The job was cancelled, and its async function with it."""
 
 
-def _describe(error: BaseException) -> Message:
+def _trace_of(error: BaseException) -> list[str]:
+    return traceback.format_exception(type(error), error, error.__traceback__)
+
+
+def _describe(error: BaseException, trace: list[str]) -> Message:
     kind = type(error)
     is_own = kind.__module__ in (__name__, GiveUp.__module__)
     module = __package__ if is_own else kind.__module__
@@ -51,7 +56,7 @@ def _describe(error: BaseException) -> Message:
         message = "(its __str__ failed)"
     return {"type": f"{module}.{kind.__qualname__}".removeprefix("builtins."),
             "message": message[:MAX_ERROR_BYTES].encode(errors="replace").decode(),
-            "traceback": traceback_text(error)}
+            "traceback": traceback_text(trace)}
 
 
 class Outcome(NamedTuple):
@@ -131,7 +136,8 @@ class RevocableRunner(Runner):
 
 def _fail(task: Task[Any, Any], job: CurrentJob, error: BaseException, last: bool,
           variables: contextvars.Context) -> Outcome:
-    described, advice = _describe(error), ""
+    trace = _trace_of(error)
+    described, advice = _describe(error, trace), ""
     in_test = task._app._test_queue() is not None
     if (in_test or not task._app._async_jobs) and _OTHER_LOOP.search(described["traceback"]):
         advice = f"; {_TEST_LOOP_ADVICE if in_test else _ONE_LOOP_ADVICE}"
@@ -139,8 +145,8 @@ def _fail(task: Task[Any, Any], job: CurrentJob, error: BaseException, last: boo
         advice = "; the lifespan of its process had ended"
     described["message"] += advice
     # With the attempt's context variables, the record has its trace and its tracker's scope.
-    variables.run(log.exception, "job %s (%s) failed in attempt %d of %d, %s%s", job.id, task.name,
-                  job.attempt, job.max_attempts,
+    variables.run(log_exception, error, trace, "job %s (%s) failed in attempt %d of %d, %s%s",
+                  job.id, task.name, job.attempt, job.max_attempts,
                   "and will not be retried" if last else "and is retried", advice)
     return Outcome("failed", {"error": described, "last": last}, error)
 
@@ -263,7 +269,7 @@ async def _outcome(task: Task[Any, Any], job: CurrentJob, arguments: Message,
         return _postpone(later.delay_ms)
     except Cancelled as error:
         log.info("job %s (%s) was cancelled", job.id, task.name)
-        return Outcome("failed", {"error": _describe(error)})
+        return Outcome("failed", {"error": _describe(error, _trace_of(error))})
     except KeyboardInterrupt:
         raise
     except BaseException as error:

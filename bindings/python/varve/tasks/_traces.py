@@ -27,9 +27,8 @@ def _shortened(message: bytes, size: int) -> bytes:
     return message[:kept] + _OMISSION + message[-kept:]
 
 
-def traceback_text(error: BaseException) -> str:
-    """The messages get the space that the frames leave."""
-    chunks = traceback.format_exception(type(error), error, error.__traceback__)
+def traceback_text(chunks: Iterable[str]) -> str:
+    """From the result of format_exception. The messages get the space that the frames leave."""
     parts = [(is_frame, "".join(group).encode(errors="replace")) for is_frame, group
              in itertools.groupby(chunks, lambda chunk: bool(_FRAME.match(chunk)))]
     sizes = sorted(len(text) for is_frame, text in parts if not is_frame)

@@ -10,11 +10,19 @@ from ._info import ENDED, JobInfo, job_info
 from ._producer import in_thread
 from ._values import Duration, Message, milliseconds
 
-lazy import asyncio
+lazy from ._awaiting import wait_for_end
 lazy from ._log import log
 
 _FIRST_POLL_SECONDS = 0.001
 _LAST_POLL_SECONDS = 0.1
+
+
+def _pauses() -> Iterator[float]:
+    """The times between the polls for a job's end."""
+    pause = _FIRST_POLL_SECONDS
+    while True:
+        yield pause
+        pause = min(pause * 1.5, _LAST_POLL_SECONDS)
 
 
 class JobFailed(Exception):
@@ -57,16 +65,15 @@ class JobHandle[R]:
                 error.args = (cause,)
             raise
 
-    def _pauses(self, timeout: Duration | None) -> Iterator[float]:
-        """Yields the time until the next poll, for as long as the job has not ended."""
+    def _polls(self, timeout: Duration | None) -> Iterator[float]:
+        """Yields the rest of the timeout, for as long as the job has not ended."""
         seconds = float("inf") if timeout is None else milliseconds("timeout", timeout) / 1000
-        deadline, pause = time.monotonic() + seconds, _FIRST_POLL_SECONDS
+        deadline = time.monotonic() + seconds
         while (state := self._ask("status", awaited=True)["status"]) not in ENDED:
             if (left := deadline - time.monotonic()) <= 0:
                 raise TimeoutError(f"job {self.id} is still {state} after {seconds:g} s"
                                    + self._awaited_text())
-            yield min(pause, left)
-            pause = min(pause * 1.5, _LAST_POLL_SECONDS)
+            yield left
 
     def _awaited_text(self) -> str:
         if not (after := self.info().after):
@@ -90,8 +97,8 @@ class JobHandle[R]:
     def result(self, timeout: Duration | None = None) -> R:
         """Waits until the job has ended, and returns what its function returned. Raises JobFailed,
         or TimeoutError after `timeout`; the job then continues."""
-        for pause in self._pauses(timeout):
-            time.sleep(pause)
+        for left, pause in zip(self._polls(timeout), _pauses(), strict=False):
+            time.sleep(min(pause, left))
         job = self._ask("status", full=True)["job"]
         if job["state"] != "completed":
             raise failure_of(job)
@@ -100,9 +107,9 @@ class JobHandle[R]:
 
     async def aresult(self, timeout: Duration | None = None) -> R:
         """As `result`, without blocking the event loop."""
-        pauses = self._pauses(timeout)
-        while pause := await in_thread(lambda: next(pauses, None)):
-            await asyncio.sleep(pause)
+        polls, pauses = self._polls(timeout), _pauses()
+        while left := await in_thread(lambda: next(polls, None)):
+            await wait_for_end(self._exchange, self.id, pauses, left)
         return await in_thread(lambda: self.result(0))
 
     def _change(self, kind: str) -> Message | None:

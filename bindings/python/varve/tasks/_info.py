@@ -104,12 +104,14 @@ def list_jobs(exchange: Exchange, *, state: str | Iterable[str] | None,
         return []
     found: list[JobInfo] = []
     after = before and f"{before.id}{before.inserted_at:016x}"
+    asks_for_all = False
     while limit is None or len(found) < limit:
-        # The server's limit counts jobs before it looks at their errors.
-        asked = None if limit is None or error else limit - len(found)
+        asked = None if limit is None or asks_for_all else limit - len(found)
         page = accepted(*exchange([frame("jobs", newest=True, states=states, queues=queues,
                                          task=task, error=error, after=after, limit=asked)]))
         found += map(job_info, page["jobs"])
         if (after := page["next"]) is None:
             break
+        # A server of 0.9 counts jobs before it looks at their errors, so its pages would be tiny.
+        asks_for_all = bool(error)
     return found[:limit]

@@ -36,7 +36,7 @@ _ASYNC_THREADS = 32  # each needs a connection
 
 
 @functools.cache
-def _pool(_pid: int) -> concurrent.futures.Executor:
+def thread_pool(_pid: int) -> concurrent.futures.Executor:
     return concurrent.futures.ThreadPoolExecutor(_ASYNC_THREADS, "varve.tasks")
 
 
@@ -47,7 +47,7 @@ async def in_thread[T](call: Callable[[], T]) -> T:
     if job_deadline.get():  # each job has threads of its own (_calls.py)
         return await asyncio.to_thread(call)
     return await asyncio.get_running_loop().run_in_executor(
-        _pool(os.getpid()), contextvars.copy_context().run, call)
+        thread_pool(os.getpid()), contextvars.copy_context().run, call)
 
 
 class Client:

@@ -3,6 +3,7 @@
 that release and runs this; $VARVE_RELEASED names its program."""
 import itertools
 import os
+import shutil
 import subprocess
 import sys
 import unittest
@@ -80,6 +81,19 @@ check.assertRaisesRegex(JobFailed, "timeout", own.result, 120)
 check.assertEqual([one.info().runs for one in (own, *map(
     app.job, [job.id for job in app.jobs(error="declined")]))], [1, 1])
 """
+LISTER = """
+from shop import *
+async def results(handles):
+    return await asyncio.gather(*(one.aresult(120) for one in handles), return_exceptions=True)
+refused = [refuse.enqueue() for _ in range(3)]
+assert [one.error for one in asyncio.run(results(refused))] == ["varve.tasks.GiveUp: declined"] * 3
+waiting = second.enqueue_many([(number,) for number in range(2600)])
+assert sorted(one.id for one in app.jobs(queue="bulk", limit=None)) == sorted(
+    one.id for one in waiting)
+assert len({one.id for one in app.jobs(queue="bulk", limit=1100)}) == 1100
+assert len(found := app.jobs(error="declined", limit=2)) == 2
+assert len(app.jobs(error="declined", before=found[-1])) == 1
+"""
 
 
 @unittest.skipUnless(RELEASED, "needs $VARVE_RELEASED; tests/queue/mixes builds it")
@@ -123,6 +137,28 @@ class Mixes(Application):
                 self.stop(worker)
                 self.stop(server)
                 os.rename("jobs", f"jobs-{mix}")
+
+    def test_many_pages_and_waiters_work_in_both_mixes(self):
+        for server_program, client_program in (VARVE, RELEASED), (RELEASED, VARVE):
+            with self.subTest(server=server_program):
+                server = self.serve_with(server_program)
+                worker = self.worker("--quiet", "--queue", "default")
+                subprocess.run([sys.executable, "-c", LISTER], check=True, timeout=PATIENCE_S,
+                               env=self.environment(client_program == RELEASED))
+
+                def lines(action, *words, program=client_program):
+                    return subprocess.check_output([program, "job", action, "jobs", *words],
+                                                   text=True).splitlines()
+
+                self.assertEqual(len(set(lines("list", "--json", "--queue", "bulk"))), 2600)
+                self.assertEqual(len(lines("list", "--json", "--error", "decl", "--limit", "2")), 2)
+                for words in ["--dry-run"], []:
+                    self.assertRegex(lines("cancel", "--queue", "bulk", *words)[-1], "2,?600 jobs")
+                self.assertEqual(lines("list", "--json", "--state", "available", "--queue", "bulk"),
+                                 [])
+                self.stop(worker)
+                self.stop(server)
+                shutil.rmtree("jobs")
 
     def test_a_run_outlasts_a_change_of_its_server(self):
         for mix in (VARVE, False, RELEASED), (RELEASED, False, VARVE), (VARVE, True, VARVE):

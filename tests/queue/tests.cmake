@@ -3,7 +3,7 @@ foreach(name absences calls discards habits leases lifespan locks machines outag
              restarts schedules stand_in_server stops waits workflows)
   varve_python_cases(queue.${name} queue/test_${name}.py ONE_ENTRY)
 endforeach()
-foreach(name access loop operate replace show tasks workers)
+foreach(name access costs loop operate replace show tasks workers)
   add_test(NAME queue.${name}
            COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/test_${name}.py")
   set_tests_properties(queue.${name} PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")

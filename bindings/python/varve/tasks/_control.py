@@ -5,6 +5,7 @@ It declares the code's schedules for as long as it lasts, learns which jobs are 
 explains failures; see worker_schedules.hpp and job_attempts.cpp in src/tay/queue/server."""
 import collections
 import contextlib
+import itertools
 import os
 import time
 from typing import IO
@@ -14,13 +15,14 @@ from ._app import App
 from ._client import Connection, QueueError, accepted, frame, host_name, not_inherited
 from ._log import log
 from ._process import Command
-from ._slot import Seated
+from ._slot import FEWER_TASKS_ADVICE, Seated
 from ._values import Message
 
 _SCHEDULE_PREFIX = "varve.tasks:"
 _LOCAL_PATIENCE_SECONDS = 3  # in which a worker finds a local server again
 _REPLACEMENT_SECONDS = 60  # in which a worker that replaces itself imports its code
 _MAX_UNSENT_EXPLANATIONS = 100
+_POLICIES_PER_REQUEST = 1000  # which fit in a frame
 
 
 class Control:
@@ -56,10 +58,16 @@ class Control:
     def _declaration(self, starts: bool) -> bytes:
         app = self._app
         patience = app._lease_seconds if app._address.is_remote else _LOCAL_PATIENCE_SECONDS
-        return frame("declare", worker=self._command.name, label=f"{host_name()}:{os.getpid()}",
-                     age_ms=round((time.monotonic() - self._command.started_at) * 1000),
-                     patience_ms=round(patience * 1000), starts=starts, all_tasks=self._takes_all,
-                     tasks=list(app._tasks), schedules=self._schedules())
+        schedules = self._schedules()
+        try:
+            return frame("declare", worker=self._command.name, label=f"{host_name()}:{os.getpid()}",
+                         age_ms=round((time.monotonic() - self._command.started_at) * 1000),
+                         patience_ms=round(patience * 1000), starts=starts,
+                         all_tasks=self._takes_all, tasks=list(app._tasks), schedules=schedules)
+        except QueueError:
+            raise QueueError(f"this worker's {len(app._tasks)} tasks and {len(schedules)} "
+                             "schedules exceed the limit of 1 MiB for their declaration; "
+                             + FEWER_TASKS_ADVICE, "invalid_declaration") from None
 
     def start(self, timeout: float) -> None:
         """Stores the policies and schedules of the code. Raises OSError if no server answers."""
@@ -69,10 +77,17 @@ class Control:
             except QueueError as error:
                 raise QueueError(f"{subject}: {error}", error.reason) from None
 
+        starts = not self._command.is_successor
+        self._declaration(starts)  # so that one which cannot be sent is refused without a server
         connection, tasks = self._connect(timeout), self._app._tasks
-        for name, policy in self._app._policies.items():
-            ask(f"the queue {name}", "set_policy", queue=name, policy=policy)
-        accepted(*connection.exchange([self._declaration(not self._command.is_successor)]))
+        for part in itertools.batched(self._app._policies.items(), _POLICIES_PER_REQUEST):
+            try:
+                ask("the queues", "set_policies",
+                    policies=[{"queue": name, "policy": policy} for name, policy in part])
+            except QueueError:  # this names a refused queue, and a server of 0.9 needs it too
+                for name, policy in part:
+                    ask(f"the queue {name}", "set_policy", queue=name, policy=policy)
+        accepted(*connection.exchange([self._declaration(starts)]))
         for old in ask("the schedules", "schedules")["schedules"]:
             if old["cancelled"] or not old["id"].startswith(_SCHEDULE_PREFIX):
                 continue

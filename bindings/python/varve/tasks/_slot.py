@@ -34,6 +34,9 @@ from ._values import Message
 GRACE_SECONDS = 0.5  # in which a slot can report a run that has just timed out
 CLEANUP_SECONDS = 5  # in which an async function can handle its cancellation
 BEAT_SECONDS = 0.5  # the server takes a slot for frozen after four times as long
+_MAX_TASKS, _MAX_NAME_BYTES = 4096, 255  # the server's limits
+FEWER_TASKS_ADVICE = ("divide them among several workers with an App each, or let one scheduled "
+                      "task enqueue the jobs of many")
 _LEFTOVER_POLL_SECONDS = 0.1
 _LONG_WAIT_SECONDS = 3600
 _MAX_NAMED_JOBS = 10
@@ -153,11 +156,25 @@ class Slot:
     def _takes(self, is_async: bool) -> bool:
         return self.is_async == (is_async and bool(self.crew.app._async_jobs))
 
-    def registration(self) -> bytes:
-        imports = self.crew.framework is not None
-        self._tasks = [] if imports else [
+    def _declared_tasks(self) -> list[str]:
+        return [] if self.crew.framework is not None else [
             name for name, task in self.crew.app._tasks.items() if self._takes(task._is_async)]
-        return frame("register_tasks", tasks=self._tasks, queues=self.crew.queues, offers=imports)
+
+    def check_tasks(self) -> None:
+        """Raises a QueueError if the server would refuse the registration."""
+        if len(tasks := self._declared_tasks()) > _MAX_TASKS:
+            raise QueueError(f"this worker has {len(tasks)} tasks, counting those of schedules, "
+                             f"and the limit is {_MAX_TASKS}; {FEWER_TASKS_ADVICE}",
+                             "invalid_tasks")
+        for name in tasks:
+            if len(name.encode()) > _MAX_NAME_BYTES or "\0" in name:
+                raise QueueError(f"the name of the task {name!r} must be at most {_MAX_NAME_BYTES} "
+                                 "bytes without U+0000", "invalid_tasks")
+
+    def registration(self) -> bytes:
+        self._tasks = self._declared_tasks()
+        return frame("register_tasks", tasks=self._tasks, queues=self.crew.queues,
+                     offers=self.crew.framework is not None)
 
     def withdrawal(self) -> bytes:
         return frame("unregister_tasks", tasks=self._tasks, offers=False)

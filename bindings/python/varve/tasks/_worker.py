@@ -340,6 +340,8 @@ class Worker:
         return self._crew.stops_within(0 if is_settled and self._crew.doze() else WATCH_SECONDS)
 
     def _supervise(self) -> None:
+        for slot in {slot.is_async: slot for slot in self._slots}.values():
+            slot.check_tasks()
         if not self._takes_all:
             used = {task._options["queue"] for task in self._app._tasks.values()}
             for name in sorted({*self._app._policies, *(self._options.queues or ())} - used):

@@ -3,28 +3,17 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <map>
 #include <ranges>
-#include <set>
 #include <utility>
 
 #include "base/bytes.hpp"
 #include "base/format.hpp"
-#include "engine/backup/continuation.hpp"
 #include "engine/backup/copy_catalogue.hpp"
-#include "engine/backup/shared_history.hpp"
 #include "engine/files/staging_directory.hpp"
-#include "engine/function_sink.hpp"
-#include "io/small_file.hpp"
-#include "model/cursor.hpp"
-#include "model/extra_columns.hpp"
-#include "model/newer_data.hpp"
 #include "model/repair_advice.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/backup_pins.hpp"
-#include "store/backup/backup_verdict.hpp"
-#include "store/backup/compare_copies.hpp"
-#include "store/backup/opaque_copies.hpp"
+#include "store/backup/series_survey.hpp"
 
 namespace varve::store {
 
@@ -36,48 +25,23 @@ constexpr std::string_view k_hold_text =
 constexpr std::string_view k_accepted_text =
     "The loss for which this backup is kept was accepted, or its records were fetched again.\n"
     "`varve verify --max-age` does not report it while this file exists.\n";
-constexpr std::string_view k_checked_text =
-    "This backup was compared with the next, and is removed once it is old enough.\n";
-
-std::int64_t utc_day_of(std::uint64_t time_us) {
-  constexpr std::uint64_t k_day_us = 86'400'000'000;
-  return static_cast<std::int64_t>(time_us / k_day_us);
-}
-
-std::int64_t slot_of(std::uint64_t time_us) {
-  return std::chrono::microseconds(time_us) / k_backup_slot;
-}
-
-bool shows_loss(const BackupFacts& facts) {
-  return is_held(plan_pruning({&facts, 1}, std::nullopt)[0], facts);
-}
 
 class SeriesPruning {
  public:
   // `newest` is the new backup, or the store if there is none.
-  SeriesPruning(const SeriesRun& run, std::string newest)
-      : run_(run), newest_(std::move(newest)), surveyed_(run.earlier.size()) {
-    for (const SeriesEntry& entry : run.earlier) {
-      facts_.push_back({.verified = entry.verified,
-                        .held = entry.held,
-                        .day = utc_day_of(entry.created_us),
-                        .slot = slot_of(entry.created_us)});
-    }
-  }
+  SeriesPruning(const SeriesRun& run, const std::string& newest)
+      : run_(run), newest_(newest), survey_(run, newest) {}
 
   Result<Pruned> prune(SparedParts& parts) {
-    const std::uint64_t made_us = newest_time_us();
-    mark_periods(facts_, &BackupFacts::day, run_.series.keep_daily.value_or(0),
-                 utc_day_of(made_us));
-    mark_periods(facts_, &BackupFacts::slot, run_.series.keep_slots.value_or(0), slot_of(made_us));
-    const std::vector<BackupFate> plan = survey(run_.series.keep_last, parts);
+    survey_.mark_last_of_periods(true);
+    const std::vector<BackupFate> plan = survey_.survey(run_.series.keep_last, parts);
     Pruned out;
     // A later run is pruning, and half a backup may have passed for a loss in the survey.
     if (std::ranges::any_of(run_.earlier,
                             [this](const SeriesEntry& one) { return is_gone(one.name); })) {
       return out;
     }
-    if (std::string warning = newer_data_warning(); !warning.empty()) {
+    if (std::string warning = survey_.newer_data_warning(); !warning.empty()) {
       out.warnings.push_back(std::move(warning));
     }
     bool may_remove = true;
@@ -92,7 +56,7 @@ class SeriesPruning {
                                  marked.error().text() + ")");
         }
       }
-      if (const std::string why = why_kept(plan[i], facts_[i], surveyed_[i]);
+      if (const std::string why = why_kept(plan[i], survey_.facts(i), survey_.surveyed(i));
           !why.empty() && !(is_accepted && is_silent_once_accepted(plan[i]))) {
         out.warnings.push_back(base::format("{} is kept: {}", name, why));
       }
@@ -122,11 +86,10 @@ class SeriesPruning {
   std::vector<std::string> spare() {
     // The newest verified backup stays, since there is no new one to take its place.
     const std::uint64_t keep = std::max<std::uint64_t>(run_.series.keep_last.value_or(0), 2);
-    mark_periods(facts_, &BackupFacts::day, run_.series.keep_daily.value_or(0), std::nullopt);
-    mark_periods(facts_, &BackupFacts::slot, run_.series.keep_slots.value_or(0), std::nullopt);
+    survey_.mark_last_of_periods(false);
     SparedParts parts(run_.format, run_.files, run_.open_options(),
                       store_path(run_.files, newest_));
-    const std::vector<BackupFate> plan = survey(keep, parts);
+    const std::vector<BackupFate> plan = survey_.survey(keep, parts);
     std::vector<std::string> out;
     for (std::size_t i = 0; i < plan.size(); ++i) {
       if (plan[i] == BackupFate::remove) {
@@ -136,21 +99,9 @@ class SeriesPruning {
     return out;
   }
 
-  // Damage makes a comparison of records worthless, so only the histories are compared.
   Result<void> thin() {
-    Result<model::StoreHistory> later = run_.history;
-    for (std::size_t i = 0; i < facts_.size() && !facts_[i].verified; ++i) {
-      auto then = recorded_history(place_of(run_.earlier[i].name));
-      facts_[i].recreated =
-          !then || !later || model::changes_between(*then, *later).may_have_lost_records();
-      later = std::move(then);
-    }
-    const std::vector<std::size_t> surplus =
-        surplus_unverified(facts_, utc_day_of(newest_time_us()));
-    for (const std::size_t i : surplus | std::views::reverse) {
-      const std::string& name = run_.earlier[i].name;
-      if (use_of(name, is_continued(i, successor_of(i))) == BackupFacts::Use::unused &&
-          !is_pinned(run_.files, place_of(name))) {
+    for (const std::size_t i : survey_.survey_unverified() | std::views::reverse) {
+      if (const std::string& name = run_.earlier[i].name; !is_pinned(run_.files, place_of(name))) {
         VARVE_TRY(remove(name));
       }
     }
@@ -158,395 +109,17 @@ class SeriesPruning {
   }
 
  private:
-  struct Surveyed {
-    Error error;                       // the first
-    bool has_lost_newer_data = false;  // the later copy has no data of a later release
-    bool is_compared = false;          // in this run, as is needed before its removal
-  };
-
   std::string place_of(const std::string& name) const { return run_.place_of(name); }
-  std::string copy_in(const std::string& name) const {
-    return store_path(run_.files, place_of(name));
-  }
 
   bool is_gone(const std::string& name) const {
     const auto found = run_.home->identity_of(name);
     return !found && found.error().system_errno == ENOENT;
   }
 
-  // Whether the backup at `place` has data of a later release. A store has no such note, so its
-  // last verified backup answers for it.
-  Result<bool> has_newer_data(const std::string& place) const {
-    if (place == run_.path) {
-      const auto last = std::ranges::find(run_.earlier, true, &SeriesEntry::verified);
-      return last != run_.earlier.end() ? has_newer_data(place_of(last->name)) : false;
-    }
-    const auto note = run_.files.identity_of(io::join(place, k_newer_name));
-    if (!note && note.error().system_errno != ENOENT) {
-      return std::unexpected(note.error());
-    }
-    return note.has_value();
-  }
-
-  // After a failed call, the backup may be that one, and so may an older one.
-  void mark_last_understood() {
-    if (has_newer_data(newest_) == false) {
-      return;
-    }
-    for (std::size_t i = 0; i < facts_.size(); ++i) {
-      if (facts_[i].verified) {
-        const Result<bool> is_newer = has_newer_data(place_of(run_.earlier[i].name));
-        facts_[i].is_last_understood = is_newer != true;
-        if (is_newer == false) {
-          return;
-        }
-      }
-    }
-  }
-
-  // Only the first such backup gives it, since cron would mail it every few minutes.
-  std::string newer_data_warning() const {
-    const auto last = std::ranges::find(facts_, true, &BackupFacts::verified);
-    const bool has_last = last != facts_.end();
-    if (has_newer_data(newest_) != true || (has_last && !last->is_last_understood)) {
-      return {};
-    }
-    return base::format(
-        "the backup is intact, but has data of a later release, so to read or repair the store, "
-        "{}{}",
-        model::k_newer_data_advice, has_last ? "; the last backup without such data stays" : "");
-  }
-
-  // By the new catalogue, since a copy can span midnight.
-  std::uint64_t newest_time_us() const {
-    const auto catalogue = model::read_catalogue(run_.files, newest_);
-    return catalogue ? catalogue->created_us
-                     : static_cast<std::uint64_t>(run_.environment.now_us());
-  }
-
-  // 0 if the format gives a store no id, or if damage hides it.
-  std::uint64_t id_of(const std::string& store) const {
-    const auto view = run_.format.open(run_.files, store, {});
-    const auto extent = view ? model::read_extent(**view) : std::unexpected(view.error());
-    return extent ? extent->store : 0;
-  }
-  std::uint64_t own_id() {
-    if (!own_id_) {
-      own_id_ = id_of(store_path(run_.files, newest_));
-    }
-    return *own_id_;
-  }
-
-  // `is_unchanged`: a fingerprint shows that nobody has written to it, so it need not be hashed.
-  Result<BackupFacts::Use> use_of(const std::string& name, bool is_unchanged) {
-    using enum BackupFacts::Use;
-    const auto catalogue = model::read_catalogue(run_.files, place_of(name));
-    if (!catalogue) {
-      return fail(ErrorCode::damaged, "catalogue-invalid", "its catalogue cannot be read");
-    }
-    VARVE_ASSIGN(const auto top, run_.home->open_directory(name));
-    VARVE_ASSIGN(const auto entries, top->list());
-    if (std::ranges::any_of(entries, [&](const io::DirectoryEntry& entry) {
-          return entry.name != catalogue->store && entry.name != model::k_backup_catalogue_name &&
-                 entry.name != "SHA256SUMS" && entry.name != k_hold_name &&
-                 entry.name != k_accepted_name && entry.name != k_checked_name &&
-                 entry.name != k_newer_name;
-        })) {
-      return has_other_files;
-    }
-    const std::string copy = io::join(place_of(name), catalogue->store);
-    if (const std::uint64_t id = own_id() != 0 ? id_of(copy) : 0; id != 0 && id != own_id()) {
-      return of_another_store;
-    }
-    VARVE_ASSIGN(const auto differences,
-                 model::check_catalogue(run_.files, copy, *catalogue, is_unchanged,
-                                        run_.format.descriptor().explain_backup_differences));
-    return std::ranges::count(differences, Severity::note, &Finding::severity) != 0 ? written_to
-                                                                                    : unused;
-  }
-
-  Result<model::StoreHistory> recorded_history(const std::string& place) const {
-    auto catalogue = model::read_catalogue(run_.files, place);
-    if (!catalogue || !catalogue->valid) {
-      return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
-    }
-    return std::move(catalogue->history);
-  }
-
-  bool is_abandoned(const std::string& place) const {
-    using Event = model::StoreEvent;
-    if (!run_.history ||
-        std::ranges::count(run_.history->events, Event::Kind::rollback, &Event::kind) == 0) {
-      return false;
-    }
-    const auto then = recorded_history(place);
-    return then && model::changes_between(*then, *run_.history).is_abandoned;
-  }
-
-  // Whether damage to a backup hides the numbers of records, which a comparison then counts
-  // wrongly.
-  bool hides_numbers(const std::string& name) const {
-    const auto view = open_view(run_.format, run_.files, copy_in(name), run_.open_options());
-    if (!view) {
-      return false;
-    }
-    const model::CursorMaker maker(run_.format, (*view)->schema(Face::log));
-    if (maker.has_sequence() || maker.counts_rows()) {
-      return false;
-    }
-    ScanRequest request;
-    request.threads = run_.request.threads;
-    request.max_memory_bytes = run_.request.max_memory_bytes;
-    model::FunctionSink sink([](const Batch&) { return true; });
-    FindingList ignored(0);
-    const auto all = (*view)->scan(request, sink, ignored);
-    request.predicate.terms = {{std::string(model::k_number_column), "0.."}};
-    const auto numbered = (*view)->scan(request, sink, ignored);
-    return all &&
-           (numbered ? numbered->rows < all->rows : model::is_caused_by_damage(numbered.error()));
-  }
-
-  Result<std::uint64_t> fingerprint_at(const std::string& place) const {
-    const auto catalogue = model::read_catalogue(run_.files, place);
-    if (!catalogue) {
-      return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
-    }
-    return model::backup_fingerprint(run_.files, place, *catalogue);
-  }
-
-  // Whether `later` continues the backup at `index`, as that is now.
-  bool is_continued(std::size_t index, const std::string& later) const {
-    const auto catalogue = model::read_catalogue(run_.files, later);
-    return catalogue && catalogue->continues &&
-           fingerprint_at(place_of(run_.earlier[index].name)) == *catalogue->continues;
-  }
-
-  std::string successor_of(std::size_t index) const {
-    return index == 0 ? newest_ : place_of(run_.earlier[index - 1].name);
-  }
-
-  // Whether the catalogues can stand in for a comparison with `later`. They cannot show that it has
-  // rotted, which matters if it may be the last backup before a loss.
-  bool is_vouched_for(std::size_t index, const std::string& later) const {
-    return later == successor_of(index) && is_continued(index, later) &&
-           (index == 0 ||
-            (!facts_[index - 1].held && is_continued(index - 1, successor_of(index - 1))));
-  }
-
-  // Compares the backup at `index` with the copy or store at `later`, which has the history `now`.
-  Result<void> compare(std::size_t index, const std::string& later,
-                       const Result<model::StoreHistory>& now, bool before_removal) {
-    VARVE_TRY(now);
-    const SeriesEntry& entry = run_.earlier[index];
-    BackupFacts& facts = facts_[index];
-    VARVE_ASSIGN(const auto then, recorded_history(place_of(entry.name)));
-    const model::Changes since = model::changes_between(then, *now);
-    facts.recreated = since.has_unrecorded_change;
-    // Damage that has ended without an event was cut off in place, or by another program.
-    const bool has_damage_ended = facts.verified && index > 0 && !facts_[index - 1].verified;
-    facts.repaired = since.has_lossy_event || (has_damage_ended && !since.has_event);
-    const bool replaced =
-        facts.recreated || facts.repaired || facts.held || since.has_lossless_salvage;
-    VARVE_ASSIGN(bool was_newer, has_newer_data(place_of(entry.name)));
-    VARVE_ASSIGN(const bool is_newer, has_newer_data(later));
-    if (was_newer && !is_newer) {  // the note may be of an earlier build, which understood less
-      VARVE_ASSIGN(was_newer, find_newer_data(run_.format, run_.files, copy_in(entry.name),
-                                              run_.open_options()));
-    }
-    const bool has_lost_newer_data = was_newer && !is_newer;
-    surveyed_[index].has_lost_newer_data = has_lost_newer_data;
-    if (!replaced && !has_lost_newer_data && is_vouched_for(index, later)) {
-      facts.succession = model::Succession::undecided;  // a drop may have hidden some records
-      return {};
-    }
-    auto found =
-        compare_copies(run_.format, run_.files, copy_in(entry.name), store_path(run_.files, later),
-                       run_.open_options(), {replaced, before_removal});
-    // If it is a copy of the very damage that the repair has undone, it has nothing of its own.
-    if (!facts.verified && since.has_lossless_salvage) {
-      const bool is_incomparable =
-          found ? *found == model::Succession::lost && hides_numbers(entry.name)
-                : model::is_caused_by_damage(found.error());
-      if (is_incomparable) {
-        found = model::Succession::undecided;
-      }
-    }
-    if (facts.verified && (was_newer || is_newer)) {
-      found = compare_opaque_copies(run_.format, run_.files, copy_in(entry.name),
-                                    store_path(run_.files, later), std::move(found));
-    }
-    VARVE_ASSIGN(facts.succession, std::move(found));
-    // This build cannot determine whether a writer has removed that data on purpose.
-    if (has_lost_newer_data) {
-      facts.succession = std::max(*facts.succession, model::Succession::unexplained);
-    }
-    // An archive's newer rows are not among those that were compared, so a repair may have lost
-    // one.
-    if (was_newer && facts.repaired && run_.format.descriptor().repair.lists_gaps) {
-      facts.succession = std::max(*facts.succession, model::Succession::undecided);
-    }
-    // No writer can have made the later file from this one if it existed at that time.
-    if (facts.succession == model::Succession::rewritten &&
-        entry.seen.coexisted_with({now->birth, UINT64_MAX})) {
-      facts.succession = model::Succession::undecided;
-    }
-    return {};
-  }
-
-  // As compare(), but fails if rot in either backup may be all that looks like a loss. After a
-  // repair or a replacement of the store, the earlier one is held even so.
-  Result<void> compare_intact(std::size_t index, const std::string& later,
-                              const Result<model::StoreHistory>& now, bool before_removal) {
-    VARVE_TRY(compare(index, later, now, before_removal));
-    BackupFacts& facts = facts_[index];
-    if (!shows_loss(facts)) {
-      return {};
-    }
-    const auto succession = std::exchange(facts.succession, std::nullopt);
-    if (later != newest_) {
-      VARVE_TRY(require_intact(later));
-    }
-    if (!facts.repaired && !facts.recreated) {
-      VARVE_TRY(require_intact(place_of(run_.earlier[index].name)));
-    }
-    facts.succession = succession;
-    return {};
-  }
-
-  Result<void> require_intact(const std::string& place) {
-    if (!rotted_.contains(place)) {
-      VARVE_ASSIGN(const bool has_changed, has_rotted(run_.format, run_.files, place));
-      rotted_.emplace(place, has_changed);
-    }
-    if (rotted_[place]) {
-      return fail(ErrorCode::damaged, "backup-damaged",
-                  "it has been damaged since it was made, so you can delete it");
-    }
-    return {};
-  }
-
-  // Whether a repair has put this backup in the store's place, or has taken all of it, since the
-  // last run. A hold from before that has served its purpose, and a later one is for a new loss.
-  bool was_just_restored(std::size_t index) const {
-    const auto last = std::ranges::find(run_.earlier, true, &SeriesEntry::verified);
-    if (last == run_.earlier.end() || !run_.history) {
-      return false;
-    }
-    const auto own = recorded_history(place_of(run_.earlier[index].name));
-    const auto known = recorded_history(place_of(last->name));
-    return own && known &&
-           std::ranges::any_of(run_.history->events, [&](const model::StoreEvent& event) {
-             return event.base == own->backup &&
-                    !std::ranges::contains(known->events, event.id, &model::StoreEvent::id);
-           });
-  }
-
-  // Only a backup that is still as it was then can have the note with this text.
-  Result<std::string> checked_text(const std::string& name) const {
-    VARVE_ASSIGN(const std::uint64_t fingerprint, fingerprint_at(place_of(name)));
-    return base::format("{}{:016x}\n", k_checked_text, fingerprint);
-  }
-
-  bool was_checked(const std::string& name) const {
-    const auto note =
-        run_.files.open_file(io::join(place_of(name), k_checked_name), io::OpenMode::read);
-    if (!note) {
-      return false;
-    }
-    const auto text = checked_text(name);
-    return text && io::read_up_to(**note, text->size()) == *text;
-  }
-
-  // `verified` are the earlier backups that are newer than this one, and may answer for it.
-  Result<void> examine(std::size_t index, std::span<const std::string> verified, bool is_due,
-                       bool precedes_loss) {
-    const std::string& name = run_.earlier[index].name;
-    BackupFacts& facts = facts_[index];
-    // The user may delete the backup that is kept for a loss, which would pass that role on to each
-    // one before it in turn.
-    const bool before_removal = is_due || (precedes_loss && run_.series.thins_by_age());
-    const bool has_successor = !facts.held && !verified.empty();
-    if (has_successor && !before_removal) {
-      return {};
-    }
-    const bool is_checked = has_successor && was_checked(name);
-    if (is_checked && (facts.is_last_of_period || facts.is_last_understood || !is_due)) {
-      facts.use = BackupFacts::Use::unused;  // until it is to be removed
-    } else if (before_removal) {
-      VARVE_ASSIGN(facts.use, use_of(name, is_checked || is_continued(index, successor_of(index))));
-    }
-    if (is_checked) {
-      facts.succession = model::Succession::undecided;
-      return {};
-    }
-    surveyed_[index].is_compared = before_removal;
-    if (facts.held) {
-      facts.held = !was_just_restored(index);
-      auto compared = compare(index, newest_, run_.history, before_removal);
-      facts.held = facts.held || !compared;
-      return compared;
-    }
-    // A backup that has rotted since its verification cannot answer for the one before it.
-    for (const std::string& next : verified | std::views::reverse) {
-      if (compare_intact(index, next, recorded_history(next), before_removal)) {
-        return {};
-      }
-    }
-    return compare_intact(index, newest_, run_.history, before_removal);
-  }
-
-  // Each backup is compared with the next verified one when that is new, and again once there are
-  // `keep_last` newer ones.
-  std::vector<BackupFate> survey(std::optional<std::uint64_t> keep_last, SparedParts& parts) {
-    mark_last_understood();
-    const std::size_t due = first_due(facts_, keep_last);
-    // Of the earlier ones that are newer than the one at hand.
-    std::vector<std::string> verified;
-    std::set<std::string> abandoned;
-    bool precedes_loss = false;
-    for (std::size_t i = 0; i < facts_.size(); ++i) {
-      const std::string place = place_of(run_.earlier[i].name);
-      if (is_abandoned(place)) {
-        abandoned.insert(place);
-      } else {
-        // A backup of an abandoned history cannot show what the store has lost since.
-        std::erase_if(verified, [&](const std::string& next) { return abandoned.contains(next); });
-      }
-      if (const auto examined = examine(i, verified, i >= due, precedes_loss); !examined) {
-        surveyed_[i].error = examined.error();
-      }
-      if (facts_[i].verified) {
-        verified.push_back(place);
-        precedes_loss = precedes_loss || shows_loss(facts_[i]);
-      }
-    }
-    for (std::size_t i = 0; i < facts_.size(); ++i) {
-      if (const auto found = parts.add_older(copy_in(run_.earlier[i].name), facts_[i]); !found) {
-        facts_[i].use = BackupFacts::Use::unknown;
-        surveyed_[i].error = found.error();
-      }
-    }
-    return plan_pruning(facts_, keep_last);
-  }
-
-  // Later events, or an archive's retention, can erase the evidence for this.
-  bool is_loss_accepted(const std::string& name) const {
-    const auto then = recorded_history(place_of(name));
-    if (then && run_.history &&
-        model::changes_between(*then, *run_.history).cause == model::Changes::Cause::accepted) {
-      return true;
-    }
-    if (has_newer_data(place_of(name)) != false) {
-      return false;  // the comparison below cannot see those rows
-    }
-    return lacks_only_closed_gaps(run_.format, run_.files, copy_in(name),
-                                  store_path(run_.files, newest_), run_.open_options()) == true;
-  }
-
   bool is_held_for_accepted_loss(std::size_t index, BackupFate fate) const {
     const SeriesEntry& entry = run_.earlier[index];
-    return is_held(fate, facts_[index]) &&
-           ((entry.is_accepted && entry.held) || is_loss_accepted(entry.name));
+    return is_held(fate, survey_.facts(index)) &&
+           ((entry.is_accepted && entry.held) || survey_.is_loss_accepted(entry.name));
   }
 
   // Cron would mail the warning about an accepted loss every few minutes.
@@ -567,7 +140,7 @@ class SeriesPruning {
   }
 
   Result<void> mark_checked(const std::string& name) const {
-    VARVE_ASSIGN(const std::string text, checked_text(name));
+    VARVE_ASSIGN(const std::string text, survey_.checked_text(name));
     return set_note(name, k_checked_name, text);
   }
 
@@ -579,13 +152,13 @@ class SeriesPruning {
       return true;
     }
     // Across the backups that are removed meanwhile, a move would look like a loss.
-    return (run_.series.thins_by_age() || facts_[index].is_last_understood) &&
-           surveyed_[index].is_compared && is_superseded(facts_[index]);
+    return (run_.series.thins_by_age() || survey_.facts(index).is_last_understood) &&
+           survey_.surveyed(index).is_compared && is_superseded(survey_.facts(index));
   }
 
   Result<void> update_notes(std::size_t index, BackupFate fate, bool is_accepted) const {
     const SeriesEntry& entry = run_.earlier[index];
-    const bool held = is_held(fate, facts_[index]);
+    const bool held = is_held(fate, survey_.facts(index));
     // An acceptance lasts only as long as its hold, so it goes first.
     const bool stays_accepted = entry.is_accepted && entry.held && held;
     if (entry.is_accepted && !stays_accepted) {
@@ -605,7 +178,7 @@ class SeriesPruning {
 
   // Its successors may go before it does, so this run's comparison has to last.
   Result<void> keep_pinned(std::size_t index) const {
-    if (!surveyed_[index].is_compared) {
+    if (!survey_.surveyed(index).is_compared) {
       return {};
     }
     return mark_checked(run_.earlier[index].name);
@@ -620,7 +193,8 @@ class SeriesPruning {
   }
 
   // Empty if nothing needs saying.
-  std::string why_kept(BackupFate fate, const BackupFacts& facts, const Surveyed& surveyed) const {
+  std::string why_kept(BackupFate fate, const BackupFacts& facts,
+                       const SeriesSurvey::Surveyed& surveyed) const {
     // A damaged backup may number its records wrongly, so it proves no loss.
     switch (fate == BackupFate::last_copy && !facts.verified ? BackupFate::before_replacement
                                                              : fate) {
@@ -667,10 +241,7 @@ class SeriesPruning {
 
   const SeriesRun& run_;
   std::string newest_;
-  std::vector<BackupFacts> facts_;  // these two by the index in SeriesRun::earlier
-  std::vector<Surveyed> surveyed_;
-  std::optional<std::uint64_t> own_id_;
-  std::map<std::string, bool> rotted_;  // by place, as far as that was checked
+  SeriesSurvey survey_;
 };
 
 }  // namespace

@@ -53,8 +53,10 @@ class _Poller:
         self._timer = None
 
     def _find_ended(self, job_ids: list[str]) -> set[str]:
-        return {job_id for part in itertools.batched(job_ids, _IDS_PER_REQUEST) for job_id
-                in accepted(*self._exchange([frame("ended_jobs", job_ids=part)]))["job_ids"]}
+        ended: set[str] = set()
+        for part in itertools.batched(job_ids, _IDS_PER_REQUEST, strict=False):
+            ended.update(accepted(*self._exchange([frame("ended_jobs", job_ids=part)]))["job_ids"])
+        return ended
 
     def _poll(self) -> None:
         self._timer, self._is_polling, now = None, True, self._loop.time()

@@ -4,7 +4,10 @@ import { clockText, doubts, el, notice } from "./explorer-dom.js";
 
 // Notices, unless the record is live or unknown. `what` names it, and `seq` is that of the version that is shown.
 export async function fateOf(context, uri, what, seq) {
-  const told = await context.api.ask("fate", { uri }, { signal: context.signal });
+  const told = await context.api.ask("fate", { uri }, { signal: context.signal }).catch((error) => {
+    if (error.status !== 400) throw error;
+    return { fate: "unknown", doubts: [] }; // a reply may name anything as its thread
+  });
   const { fate, latest } = told;
   const event = (text) => [el("a", { href: context.address("record", { key: latest.seq }) }, text),
     ` was recorded at ${clockText(Math.floor(latest.witnessed_at / 1000))} UTC.`];

@@ -4,10 +4,10 @@ import { chip, counted, el, empty, fileText, grouped, roving } from "./explorer-
 
 const page = 100;
 
-// Shown while the store differs from the one that was checked.
+// Appears once the store differs from the one that was checked.
 export function staleNote(context, check) {
-  const note = el("span", { class: "soft", hidden: !check.changed }, "The store has changed since the check.");
-  document.addEventListener("store-told", ({ detail }) => { note.hidden = !detail.check.changed; }, { signal: context.signal });
+  const note = el("span", { class: "soft", hidden: !check.changed }, "The store has changed since this check.");
+  document.addEventListener("store-told", ({ detail }) => { note.hidden &&= !detail.check.changed; }, { signal: context.signal });
   return note;
 }
 

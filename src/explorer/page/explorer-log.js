@@ -10,7 +10,7 @@ function payloadText(payload) {
   const { text, hex } = plainPayload(payload);
   if (text !== undefined || hex !== undefined) return text ?? `hex ${hex}`;
   if (!payload) return "Open the record to see its content.";
-  return "$bytes" in payload ? JSON.stringify({ ...payload, $bytes: undefined }) : sourceOf(payload);
+  return payload.$bytes !== undefined ? JSON.stringify({ ...payload, $bytes: undefined }) : sourceOf(payload);
 }
 
 // Each consumer's place links to the record that it takes next.

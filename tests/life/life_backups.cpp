@@ -26,6 +26,7 @@ constexpr const char* k_data_files[] = {"*seg_*",        "*.tay",    "*CURRENT*"
 // What a user does not miss.
 constexpr const char* k_replaceable_files[] = {
     "*committed_end",
+    ".varve-truncations",
     "*.varve-counts",
     "varve-index/*",  // derived from the records
     "*.lock",

@@ -106,10 +106,12 @@ class LazyDrops(Routine):
 
     def test_a_log_that_ends_among_dropped_records_has_lost_durable_ones(self):
         self.zeroed("short", 53, 1016, 4100)
-        self.assertIn("committed-end-ahead", self.varve("verify", "short", code=1))
+        self.assertIn("committed-end-ahead", self.varve("verify", "short", code=2))
         self.varve("backup", "short", "--into", "b", code=2)
-        with self.assertWarnsRegex(UserWarning, "durable records were lost"):
-            varve.open_log("short").close()
+        self.assertRaisesRegex(varve.Error, "first_record shows", varve.open_log, "short")
+        varve.repair("short", yes=True)
+        with open_short("short") as log:
+            self.assertGreater(log.append(b"next"), 55)
         self.assertNotIn("first-record", self.varve("verify", "short", "--json"))
 
     def test_the_loss_of_a_lazy_drop_is_reported_until_it_is_repeated(self):

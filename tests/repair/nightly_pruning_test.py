@@ -7,6 +7,7 @@ import subprocess
 import unittest
 from pathlib import Path
 
+import varve
 from routine import FULL, VARVE, Routine, rot
 from short_logs import create_not_standalone, open_short
 
@@ -139,11 +140,12 @@ class Pruning(Routine):
                     log.close()
                 self.varve("backup", name, "--into", "b", "--keep-last", 1, code=2)
             self.assertEqual(len(self.numbers("cat", good)), 5)
-            self.assertIn("committed-end-ahead", self.varve("verify", name, code=1))
+            self.assertIn("committed-end-ahead", self.varve("verify", name, code=2))
             followed = subprocess.run([VARVE, "follow", name, "--idle-exit=0"], capture_output=True)
             self.assertIn(b"committed-end-ahead", followed.stderr)
             for words in ["--json", "--dry-run"], ["--json"]:
-                self.assertIn("durable records were lost", self.varve("recover", name, *words))
+                self.varve("recover", name, *words, code=2)
+            self.assertRaisesRegex(varve.Error, "committed_end shows", varve.open_log, name)
 
 
 if __name__ == "__main__":

@@ -95,9 +95,23 @@ TEST(ArenaByNumber, NumbersSurviveDropsTruncationsAndLostCounts) {
   }
 }
 
-TEST(ArenaByNumber, APlainKeyStillCountsFramesAndWarnsAfterADrop) {
+TEST(ArenaByNumber, APlainKeyOfAStandaloneLogIsTheNumber) {
   io::SimulatedFileSystem files;
   const auto log = open_standalone(files).value();
+  ASSERT_TRUE(extend_log(*log, 203));
+  ASSERT_TRUE(log->drop_before_number(61));
+  const auto view = open_view(files, "/log");
+  FindingList findings;
+  EXPECT_EQ(view->get("120", {}, findings)->raw, crash_payload(120));
+  EXPECT_EQ(view->get("202", {}, findings)->raw, crash_payload(202));
+  EXPECT_EQ(view->get("60", {}, findings).error().reason, "number-dropped");
+  EXPECT_EQ(view->get("203", {}, findings).error().reason, "not_found");
+  EXPECT_TRUE(findings.findings().empty());
+}
+
+TEST(ArenaByNumber, APlainKeyOfAnotherLogCountsFramesAndWarnsAfterADrop) {
+  io::SimulatedFileSystem files;
+  const auto log = Journal::open_or_create(files, "/log", restarting(10'000)).value();
   ASSERT_TRUE(extend_log(*log, 203));
   FindingList findings;
   EXPECT_EQ(open_view(files, "/log")->get("120", {}, findings)->raw, crash_payload(120));

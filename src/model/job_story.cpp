@@ -221,9 +221,9 @@ Result<void> check_job_id(std::string_view id) {
 
 std::string_view continuing_function_text(std::string_view state) {
   if (state == "cancelled" || state == "completed") {
-    return "the job has ended, but its function still runs";
+    return "it has outlasted its job";
   }
-  return "the run has ended, but its function still runs and blocks the retry";
+  return "it has outlasted its attempt, and blocks the retry";
 }
 
 bool arguments_mention(std::string_view args_json, std::string_view text) {

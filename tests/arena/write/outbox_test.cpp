@@ -220,18 +220,21 @@ TEST(ArenaOutbox, WhatADurableReaderHasSeenSurvivesAPowerFailure) {
   }
 }
 
-TEST(ArenaOutbox, ANoteThatIsCorruptOrPastTheEndHidesNoRecord) {
+TEST(ArenaOutbox, ACorruptOrForeignNoteHidesNoRecordAndOnePastTheEndShowsALoss) {
   io::SimulatedFileSystem files;
   const auto open = [&] {
     return Journal::open_or_create(files, "/log", outbox_options(9000)).value();
   };
   ASSERT_TRUE(extend_log(*open(), 5));
-  for (const std::string& note : {noise(600), first_record_slot(k_arena_directory, {9, {0, 8000}}),
-                                  first_record_slot("gen-1-1", {1, {0, 66}})}) {
+  for (const std::string& note : {noise(600), first_record_slot("gen-1-1", {1, {0, 66}})}) {
     put(files, "/log/first_record", note);
     EXPECT_EQ(open()->numbers().value(), (RecordNumbers{0, 5}));
     EXPECT_EQ(replayed_end(*LogReader::open(files, "/log").value(), 0), 5U);
   }
+  put(files, "/log/first_record", first_record_slot(k_arena_directory, {9, {0, 8000}}));
+  const auto refused = Journal::open(files, "/log", outbox_options(9000));
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().reason, "corrupt-committed");
 }
 
 TEST(ArenaOutbox, DamageInADroppedRecordBlocksNothingAndGoesWithTheNextDrop) {

@@ -2,6 +2,39 @@
 // What must be true of every view of the explorer.
 "use strict";
 const assert = require("assert");
+const { setTimeout: sleep } = require("timers/promises");
+const { chromium } = require("playwright-core");
+
+const patienceMs = 60e3;
+
+// Playwright drives a stock Firefox through WebDriver BiDi. Its later releases send a command that Firefox ESR 153 lacks.
+const launch = (executablePath) => (executablePath.includes("firefox")
+  ? require("playwright-esr").firefox.launch({ executablePath, channel: "moz-firefox" }) : chromium.launch({ executablePath }));
+
+// Repeats `check` until it stops throwing.
+async function eventually(check) {
+  for (const end = Date.now() + patienceMs; ; await sleep(100)) {
+    try {
+      return await check();
+    } catch (error) {
+      if (Date.now() > end) throw error;
+    }
+  }
+}
+
+// A page that fails the test at an error of its scripts. `open(address)` resolves to the text of that view.
+async function explorerAt(browser, url) {
+  const page = await browser.newPage();
+  page.setDefaultTimeout(patienceMs);
+  page.on("pageerror", assert.fail);
+  const open = async (address) => {
+    if (page.url() === `${url}#/${address}`) await page.reload();
+    else await page.goto(`${url}#/${address}`);
+    await settled(page);
+    return page.textContent("#panel");
+  };
+  return { page, open };
+}
 
 // Waits until the view of the current address is complete.
 async function settled(page) {
@@ -43,4 +76,4 @@ async function contrast(page) {
   assert.deepStrictEqual(poor, [], page.url());
 }
 
-module.exports = { settled, contrast };
+module.exports = { launch, eventually, explorerAt, settled, contrast };

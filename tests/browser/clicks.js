@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // How long clicks in the explorer take in a browser: from the click until the view has been drawn.
-//   node clicks.js CHROMIUM URL
+//   node clicks.js BROWSER URL
 // The server behind URL has one jss archive, large enough to say something. Places are drawn by chance.
 "use strict";
-const { chromium } = require("playwright-core");
+const { launch } = require("./checks.js");
 const [executablePath, url] = process.argv.slice(2);
 const clicks = 30;
 
@@ -22,7 +22,7 @@ const drawn = ([hash, ready]) => new Promise((resolve) => {
 });
 
 async function main() {
-  const browser = await chromium.launch({ executablePath, args: ["--no-sandbox"] });
+  const browser = await launch(executablePath);
   const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
   await page.goto(url);
   // The check of the whole archive takes a core, and is over once there is a verdict.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Finds posts and failed jobs in stores that are being written, through a proxy at /varve/.
-//   node content.js CHROMIUM DIRECTORY VARVE
+//   node content.js BROWSER DIRECTORY VARVE
 "use strict";
 const assert = require("assert");
 const { execSync } = require("child_process");
@@ -8,9 +8,8 @@ const { once } = require("events");
 const fs = require("fs");
 const http = require("http");
 const path = require("path");
-const { chromium } = require("playwright-core");
-const { contrast, settled } = require("./checks.js");
-const { servedQueue, workplace } = require("./live.js");
+const { contrast, launch, settled } = require("./checks.js");
+const { explore, servedQueue, workplace } = require("./live.js");
 const [executablePath, directory, varve] = process.argv.slice(2);
 
 const markup = "<img src=x><u>u</u>";
@@ -52,14 +51,12 @@ function makeArchive() {
 
 // The log of the guide, after its first drop.
 function makeOutbox() {
-  const program = `import varve
+  place.python(`import varve
 with varve.open_log("outbox") as log, varve.Consumer("outbox", "mailer") as mailer:
     log.append_batch([f"invoice {n} für Zoë".encode() for n in range(303)])
     mailer.read_batch(limit=120)
     mailer.commit()
-    log.drop_consumed()`;
-  const PYTHONPATH = path.resolve(varve, "../../../bindings/python");
-  execSync("python3 -B -", { cwd: place.cwd, input: program, env: { ...process.env, PYTHONPATH } });
+    log.drop_consumed()`);
 }
 
 function makeEmbedded() {
@@ -102,8 +99,7 @@ async function proxy(target) {
 async function look(page, name) {
   for (const [width, colorScheme] of looks) {
     await page.setViewportSize({ width, height: 900 });
-    await page.emulateMedia({ colorScheme });
-    await page.waitForSelector(`html[data-theme="${colorScheme}"]`);
+    while (await page.getAttribute("html", "data-theme") !== colorScheme) await page.dispatchEvent("#theme", "click");
     await settled(page);
     await contrast(page);
     await page.screenshot({ path: path.join(directory, `content-${name}-${width}-${colorScheme}.png`) });
@@ -212,10 +208,10 @@ async function useQueue(page) {
   await page.getByRole("link", { name: "report" }).click();
   const text = await look(page, "job");
   for (const part of [`ValueError: the printer is empty ${markup}`, `print_page("${markup}")`, '"month": 7',
-    `"${markup}": 9007199254740993`, "raised an exception"]) assert(text.includes(part), `${part} in ${text}`);
+    `"${markup}": 9007199254740993`]) assert(text.includes(part), `${part} in ${text}`);
   place.run((await page.textContent(".command")).split(" ").slice(1));
-  await page.locator(".grid tbody tr").nth(1).waitFor(); // the page shows the second attempt by itself
-  for (const words of ["PRINTER is", '"month":7']) {
+  await page.locator(".run").nth(1).waitFor(); // the page shows the second attempt by itself
+  for (const words of ["PRINTER is", '"month":7', '"month": 7']) {
     await page.getByText(/^(All jobs|Clear)$/).click();
     await page.fill('input[name="q"]', words);
     await page.keyboard.press("Enter");
@@ -228,13 +224,13 @@ async function useQueue(page) {
   await settled(page);
   await page.getByRole("link", { name: "mail.send" }).first().click();
   await page.getByText('"sent"').waitFor();
-  assert.match(await page.textContent(".grid tbody"), /\d ssucceeded$/);
+  assert.match(await page.textContent(".facts"), /attempt1 of 1.*completed\d{4}-/);
 }
 
 async function useWorkers(page) {
   await page.getByText("All jobs").click();
   await page.locator(".workers tbody tr").waitFor();
-  assert.match(await page.textContent(".workers tbody"), /^browserexecuting\d of 8allexport, mail.send, report$/);
+  assert.match(await page.textContent(".workers tbody"), /^browserexecuting\d of 8export for \d+ (s|min).*allexport, mail.send, report$/);
   const notice = await page.textContent(".unserved");
   assert(notice.includes(`1 job of resize in the queue ${markup}`) && notice.startsWith("No worker takes"), notice);
   await page.click(".unserved a");
@@ -256,8 +252,8 @@ async function useDependent(page) {
   await page.click(".tile.scheduled");
   await settled(page);
   await page.getByRole("link", { name: "publish", exact: true }).click();
-  assert.match(await look(page, "dependent"), /Waits for.*[0-9a-f]{32}available/s);
-  await page.locator(".card", { hasText: "Waits for" }).getByRole("link").click();
+  assert.match(await look(page, "dependent"), /after[0-9a-f]{32}, available/);
+  await page.locator(".facts a:has(code)").click();
   await page.getByRole("heading", { name: "resize" }).waitFor();
 }
 
@@ -299,9 +295,8 @@ async function main() {
     setTimeout(write, 300);
   };
   write();
-  const served = await place.start("serve", "--listen", "127.0.0.1:0", "feed", "jobs", "pantry", "log", "outbox", "moods");
-  const url = await proxy(/http\S+/.exec(served)[0]);
-  const browser = await chromium.launch({ executablePath, args: ["--no-sandbox"] });
+  const url = await proxy(await explore(place, "feed", "jobs", "pantry", "log", "outbox", "moods"));
+  const browser = await launch(executablePath);
   const page = await browser.newPage({ reducedMotion: "reduce" });
   page.on("console", (message) => assert.fail(message.text()));
   page.on("pageerror", assert.fail);

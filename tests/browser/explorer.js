@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Uses the explorer's page as a person would, by keyboard alone where that is possible.
-//   node explorer.js CHROMIUM DIRECTORY URL
+//   node explorer.js BROWSER DIRECTORY URL
 // The server behind URL has the stores arena, jss, kladde and tay, and each as NAME-damaged.
 "use strict";
 const assert = require("assert");
 const path = require("path");
 const { setTimeout: sleep } = require("timers/promises");
-const { chromium } = require("playwright-core");
-const { contrast, settled } = require("./checks.js");
+const { contrast, launch, settled } = require("./checks.js");
 const [executablePath, directory, url] = process.argv.slice(2);
 
 const sizes = [
@@ -261,7 +260,7 @@ async function use(browser, size, store) {
 }
 
 async function main() {
-  const browser = await chromium.launch({ executablePath, args: ["--no-sandbox"] });
+  const browser = await launch(executablePath);
   let used = 0;
   // Each format is used at both sizes, and each size with clean and damaged stores.
   for (const [i, format] of ["arena", "jss", "tay", "kladde"].entries()) {

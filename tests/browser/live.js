@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Stores in use, for content.js and the screenshots.
+// Stores in use, for the tests and the screenshots.
 "use strict";
 const assert = require("assert");
-const { execFileSync, spawn } = require("child_process");
+const { execFileSync, spawn, spawnSync } = require("child_process");
 const { once } = require("events");
 const fs = require("fs");
 const net = require("net");
@@ -18,14 +18,23 @@ function workplace(varve) {
     fs.rmSync(cwd, { recursive: true, maxRetries: 5 });
   });
   const lines = (records) => records.map((record) => `${JSON.stringify(record)}\n`).join("");
-  return { cwd,
-    run: (words, records = []) => execFileSync(varve, words, { cwd, input: lines(records), stdio: "pipe" }),
+  const env = { ...process.env, PYTHONDONTWRITEBYTECODE: "1",
+    PYTHONPATH: [process.env.PYTHONPATH, path.resolve(varve, "../../../bindings/python"), __dirname].filter(Boolean).join(":") };
+  const background = (program, words, more = {}) => {
+    children.push(spawn(program, words, { cwd, env: { ...env, ...more }, stdio: ["ignore", "pipe", "ignore"] }));
+    return children.at(-1);
+  };
+  return { cwd, background,
+    python: (program) => String(execFileSync("python3", ["-c", program], { cwd, env })),
+    // For a command whose exit code is not 0.
+    attempt: (...words) => spawnSync(varve, words, { cwd, encoding: "utf8" }),
+    run: (words, records = []) => execFileSync(varve, words, { cwd, input: lines(records), stdio: "pipe", encoding: "utf8" }),
     // Resolves to the first output of a server.
-    async start(...words) {
-      children.push(spawn(varve, words, { cwd, stdio: ["ignore", "pipe", "ignore"] }));
-      return String(await once(children.at(-1).stdout, "data"));
-    } };
+    start: async (...words) => String(await once(background(varve, words).stdout, "data")) };
 }
+
+// Resolves to the address of an explorer of these stores.
+const explore = async (place, ...stores) => /http\S+/.exec(await place.start("serve", "--listen", "127.0.0.1:0", ...stores))[0];
 
 // Serves the new queue "jobs", with a worker for `tasks`: functions of a job's arguments and of one that
 // reports its progress. Resolves to a function that makes a request.
@@ -63,4 +72,4 @@ async function servedQueue(place, tasks) {
   return ask;
 }
 
-module.exports = { workplace, servedQueue };
+module.exports = { workplace, explore, servedQueue };

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Uses the pages of `varve map --html` as a person would: looks, follows a finding, hovers, zooms.
-//   node map.js CHROMIUM DIRECTORY
+//   node map.js BROWSER DIRECTORY
 "use strict";
 const assert = require("assert");
 const path = require("path");
-const { chromium } = require("playwright-core");
+const { launch } = require("./checks.js");
 const [executablePath, directory] = process.argv.slice(2);
 
 async function use(page, name, scheme) {
@@ -45,7 +45,7 @@ async function use(page, name, scheme) {
 }
 
 async function main() {
-  const browser = await chromium.launch({ executablePath, args: ["--no-sandbox"] });
+  const browser = await launch(executablePath);
   let pages = 0;
   for (const format of ["arena", "jss", "kladde", "tay"]) {
     for (const state of ["clean", "damaged"]) {

@@ -4,6 +4,7 @@
 #include <format>
 #include <fstream>
 
+#include "jss/read/gap_notes.hpp"
 #include "tests/explorer/explorer_support.hpp"
 #include "varve/tay.hpp"
 
@@ -201,6 +202,53 @@ TEST_F(ExplorerContent, AQueueLooksTheSameFromItsServerAsFromItsLog) {
     EXPECT_EQ(std::exchange(first, times), served ? times : "");
   }
   EXPECT_EQ(get("activity").status, 422);
+}
+
+TEST_F(ExplorerContent, ARecordHasTheFateThatGetGivesIt) {
+  post("create", 'a', "kept", "one");
+  post("create", 'a', "gone", "two");
+  post("delete", 'a', "gone", "");
+  post("create", 'b', "kept", "three");
+  add("account", 'b', R"("record":{"active":false,"status":"takendown"})");
+  write();
+  const auto fate = [&](char account, std::string_view key) {
+    const Told told = get("fate", {{"uri", std::format("at://did:plc:{}/app.bsky.feed.post/{}",
+                                                       std::string(24, account), key)}});
+    return told.at("/fate") + ' ' + told.at("/latest/seq");
+  };
+  EXPECT_EQ(fate('a', "kept"), "live 1");
+  EXPECT_EQ(fate('a', "gone"), "deleted 3");
+  EXPECT_EQ(fate('b', "kept"), "hidden 4");
+  EXPECT_EQ(fate('c', "kept"), "unknown (nothing)");
+}
+
+TEST_F(ExplorerContent, AnOpenGapIsADoubtHoweverManyClosedOnesPrecedeIt) {
+  post("create", 'a', "first", "one");
+  post("create", 'a', "second", "two");
+  write();
+  EXPECT_EQ(get("table", {{"name", "posts"}}).at("/doubts"), "[]");
+  std::ofstream list(std::filesystem::path(path_) / jss::k_gaps_note_name);
+  for (std::int64_t i = 0; i <= 30; ++i) {
+    model::Gap gap{{}, {}, 1'783'000'000'000'001 + i, 1'783'000'000'000'002 + i, "away", "relay"};
+    gap.state = i < 30 ? model::Gap::State::accepted : model::Gap::State::open;
+    list << jss::gap_line(gap);
+  }
+  list.close();
+  explorer_ = explore(path_);
+  for (const Told& told :
+       {get("table", {{"name", "posts"}}), get("records", {{"face", "state"}})}) {
+    EXPECT_TRUE(told.at("/doubts/0").contains("open gap")) << told.text;
+    EXPECT_TRUE(told.at("/doubts/1").contains("may have deleted")) << told.text;
+  }
+  EXPECT_EQ(get("records").size("/doubts"), 1U);
+
+  // The list is a side file: its findings have no bytes, and the server keeps its content.
+  ask_checked(*explorer_, "store");
+  EXPECT_EQ(get("findings").at("/findings/0/place"), "null");
+  const Told bytes =
+      get("explain", {{"file", std::string(jss::k_gaps_note_name)}, {"offset", "0"}});
+  EXPECT_EQ(bytes.at("/verdict") + ' ' + bytes.at("/rows/0/field"), "clean side file");
+  EXPECT_FALSE(bytes.text.contains("away"));
 }
 
 }  // namespace

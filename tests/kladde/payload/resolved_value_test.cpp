@@ -20,6 +20,11 @@ std::string resolved_json(std::string_view types, const std::map<Id, std::string
   FindingList findings;
   const auto json = resolve_value(table, 1, source, path, max_bytes, findings);
   std::string out = json ? json->text() : json.error().reason;
+  // Each valid case also compares the outline that is read with that of the whole value.
+  for (std::uint64_t first = 0; json && findings.total() == 0 && first < 2; ++first) {
+    EXPECT_EQ(must(outline_value(table, 1, source, path, {first}, max_bytes, findings)).text(),
+              outline_of(*json, {first}).text());
+  }
   for (const Finding& finding : findings.findings()) {
     out += " " + finding.code;
   }
@@ -65,6 +70,33 @@ TEST(ResolvedValue, PackedVectorsSmallStringsAndEnums) {
 
 // A vector of itself.
 constexpr const char* k_nested_vectors = "02 84 01 85 00";
+
+TEST(ResolvedValue, AnOutlineReadsOnlyItsPage) {
+  const TypeTable table = must(decode_type_table(hex(k_nested_vectors)));
+  for (const std::size_t size : {1'000, 10'000}) {
+    // The root points to `size` pointers to a vector that has 13 empty vectors.
+    std::map<Id, std::string> heap = {{1, std::string("\2\0\0\0", 4)}, {3, std::string(52, 0)}};
+    for (std::size_t i = 0; i < size; ++i) {
+      heap[2].append("\3\0\0\0", 4);
+    }
+    std::size_t reads = 0;
+    const auto source = [&](Id id) -> Result<std::optional<std::string>> {
+      ++reads;
+      return heap.at(id);
+    };
+    FindingList findings;
+    const Json outline = must(outline_value(table, 1, source, "", {900}, 1 << 20, findings));
+    EXPECT_EQ(reads, 102U);
+    EXPECT_EQ(outline.find("size")->text(), std::to_string(size));
+    EXPECT_EQ(outline.find("entries")->as_array()->back().text(),
+              R"(["999",{"list":true,"size":13}])");
+  }
+}
+
+TEST(ResolvedValue, AnOutlineCutsALongTextBetweenCharacters) {
+  const std::string start(999, 'a');
+  EXPECT_EQ(scalar_outline(start + "é!").text(), R"({"json":"\")" + start + R"(\"","bytes":1002})");
+}
 
 TEST(ResolvedValue, BadPointersAreFindings) {
   EXPECT_EQ(resolved_json(k_nested_vectors, {{1, "02000000"}, {2, "00000000 07000000"}}),

@@ -10,6 +10,7 @@ namespace varve::arena {
 
 class ConsumerBatch;
 struct EngineCalls;
+struct StoreMap;
 
 struct BareReader {
   // As LogReader::open(), for a caller that has checked that the log is bare. Without `engine`
@@ -17,7 +18,9 @@ struct BareReader {
   static Result<std::unique_ptr<LogReader>> open(io::FileSystem& files, const std::string& path,
                                                  const ReaderOptions& options,
                                                  const EngineCalls* engine = nullptr);
-  // The same for the log's own writer. This reader never syncs, nor waits for a sync.
+  // A durable reader of the bare log that the caller has just mapped.
+  static Result<std::unique_ptr<LogReader>> open_mapped(io::FileSystem& files, StoreMap map);
+  // As open(), for the log's own writer. This reader never syncs, nor waits for a sync.
   static Result<std::unique_ptr<LogReader>> open_for_writer(io::FileSystem& files,
                                                             const std::string& path);
 

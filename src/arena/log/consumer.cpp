@@ -198,7 +198,7 @@ class Consumer::Impl {
       VARVE_TRY(take_name(PlaceUse::resume));
     }
     const PlaceFile found = read_place(*file_, name_);
-    VARVE_ASSIGN(const StoreMap map, map_bare_log(files_, path_));
+    VARVE_ASSIGN(StoreMap map, map_bare_log(files_, path_));
     VARVE_TRY(require_bare_log(map));
     VARVE_ASSIGN(const Place place, judge_place(with_own_floor(found, map), NumberedLog::of(map)));
     generation_ = generation_id(map.live_name);
@@ -212,7 +212,7 @@ class Consumer::Impl {
       VARVE_TRY(save(place.number, place.crc_before));
       VARVE_TRY(save(place.number, place.crc_before));
     }
-    VARVE_ASSIGN(reader_, BareReader::open(files_, path_, {"", true}));
+    VARVE_ASSIGN(reader_, BareReader::open_mapped(files_, std::move(map)));
     return {};
   }
 

@@ -83,9 +83,13 @@ class LogReader::Impl {
     if (cursor_ && cursor_->number != number) {
       cursor_.reset();
     }
+    // A gathered batch ends with its generation, so there is no use in searching the next one.
+    const auto may_repeat = [&, directories = log_.directories()] {
+      return leave == Leave::nothing || directories == log_.directories();
+    };
     const auto nearby = read_nearby(number, limit);
     auto found = nearby.empty() ? search(number, limit, false) : deliver(number, nearby);
-    for (int attempt = 1; should_repeat(found, attempt); ++attempt) {
+    for (int attempt = 1; should_repeat(found, attempt) && may_repeat(); ++attempt) {
       found = search(number, limit, true);
     }
     return found;
@@ -425,6 +429,13 @@ Result<std::unique_ptr<LogReader>> BareReader::open(io::FileSystem& files, const
                                                     const ReaderOptions& options,
                                                     const EngineCalls* engine) {
   return LogReader::Impl::open(files, path, options, engine);
+}
+
+Result<std::unique_ptr<LogReader>> BareReader::open_mapped(io::FileSystem& files, StoreMap map) {
+  auto impl = std::make_unique<LogReader::Impl>(
+      files, map.path, ReaderOptions{.key_file = "", .durable = true}, nullptr);
+  VARVE_TRY(impl->log().use_map(std::move(map)));
+  return std::unique_ptr<LogReader>(new LogReader(std::move(impl)));
 }
 
 Result<std::unique_ptr<LogReader>> BareReader::open_for_writer(io::FileSystem& files,

@@ -52,6 +52,10 @@ PositionReader::PositionReader(io::FileSystem& files, std::string path,
 Result<void> PositionReader::remap() {
   VARVE_ASSIGN(StoreMap map,
                map_store(files_, path_, {"", std::nullopt, options_.key_file, engine_}));
+  return use_map(std::move(map));
+}
+
+Result<void> PositionReader::use_map(StoreMap map) {
   if (map.refusal) {
     return std::unexpected(in_store(*map.refusal));
   }
@@ -313,6 +317,12 @@ Result<std::optional<Record>> PositionReader::investigate(Position position, boo
     if (unit.kind == UnitKind::frame && !is_finished(place)) {
       VARVE_TRY(finished_.advance(map_, place));
       if (!is_finished(place)) {
+        // Valid frames after a gap in the batch are damage, since committed_end may be stale.
+        if (const auto& batch = finished_.unfinished(); batch && batch->contains(place.offset)) {
+          image->set_unfinished(*batch);
+          VARVE_TRY(require_torn({map_, place.segment, *image},
+                                 {unit.kind, place.offset, unit.header, {}}));
+        }
         return std::optional<Record>();
       }
       // A restarted writer may have put another batch there meanwhile.

@@ -28,9 +28,11 @@ class PositionReader {
   PositionReader(io::FileSystem& files, std::string path, const ReaderOptions& options,
                  const EngineCalls* engine);
 
-  // Maps the store. This must succeed once before any other call.
+  // Maps the store. This or use_map() must succeed once before any other call.
   Result<void> remap();
-  // The same, unless only frames were appended or dropped lazily since then.
+  // The same with a map that the caller has just made.
+  Result<void> use_map(StoreMap map);
+  // As remap(), unless only frames were appended or dropped lazily since then.
   Result<void> refresh();
   // Whether the map's generation is still live. Updates the map's start, and may add segments.
   bool is_current();

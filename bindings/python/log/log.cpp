@@ -192,12 +192,10 @@ void define_numbered_log(py::module_& module) {
   auto def = handle_methods(logs);
   def("warning", [](const Log& log) { return RawText{log.warning()}; });
   def("append_batch",
-      [](Log& log, const std::vector<std::string>& records, std::optional<std::uint64_t> expected) {
-        return log.append_batch(std::vector<std::string_view>(records.begin(), records.end()),
-                                expected);
-      });
+      [](Log& log, const std::vector<std::string_view>& records,
+         std::optional<std::uint64_t> expected) { return log.append_batch(records, expected); });
   def("append_unsynced",
-      [](Log& log, const std::string& record, std::optional<std::uint64_t> expected) {
+      [](Log& log, std::string_view record, std::optional<std::uint64_t> expected) {
         return log.append_unsynced(record, expected);
       });
   def("sync", &Log::sync);

@@ -16,9 +16,11 @@ class LogRecord(NamedTuple):
     payload: bytes
 
 
-def _copies(payloads: Iterable[bytes]) -> list[bytes]:
+def _immutable(payloads: Iterable[bytes]) -> list[bytes]:
+    """The native module reads them without the GIL, so any other buffer is copied."""
     try:
-        return [bytes(memoryview(payload)) for payload in payloads]
+        return [payload if type(payload) is bytes else bytes(memoryview(payload))
+                for payload in payloads]
     except TypeError as error:
         raise TypeError(f"{error}; a record is bytes, such as text.encode(), and a batch is a "
                         "list of records") from error
@@ -40,14 +42,14 @@ class NumberedLog:
     def append_batch(self, records: Iterable[bytes], *, expected: int | None = None) -> range:
         """Appends consecutive records with one sync, and returns their numbers. `expected` is that
         of the first. A standalone log keeps all of them or none."""
-        copies = _copies(records)
-        first = self._native.append_batch(copies, None if expected is None else _number(expected))
-        return range(first, first + len(copies))
+        batch = _immutable(records)
+        first = self._native.append_batch(batch, None if expected is None else _number(expected))
+        return range(first, first + len(batch))
 
     def append_unsynced(self, record: bytes, *, expected: int | None = None) -> int:
         """As `append`, but without a sync. The record survives a crash of the process at once, and
         a power failure after the next `sync`, `append` or `close`. This object reads it at once."""
-        return self._native.append_unsynced(_copies([record])[0],
+        return self._native.append_unsynced(_immutable([record])[0],
                                             None if expected is None else _number(expected))
 
     def sync(self) -> None:

@@ -26,7 +26,8 @@ def short_log(path, segment_bytes):
 def make_outbox():
     path = scratch() / "outbox"
     with short_log(path, segment_bytes=4096) as log:
-        log.append_batch([text_of(n).encode() for n in range(END)])
+        for first in range(0, END, 3):  # a batch stays in one segment
+            log.append_batch([text_of(n).encode() for n in range(first, first + 3)])
         log.drop_before(FIRST)
     return path
 
@@ -49,9 +50,8 @@ class Program(unittest.TestCase):
         self.assertIn("was dropped", run("get", OUTBOX, "--number", 119, code=64).stderr)
         self.assertIn("not found", run("get", OUTBOX, "--number", END, code=64).stderr)
         self.assertIn("either KEY", run("get", OUTBOX, 1, "--number", 120, code=64).stderr)
-        by_frame = run("get", OUTBOX, 120, "-o", "-")
-        self.assertEqual(by_frame.stdout, text_of(240))
-        self.assertIn("--number 120", by_frame.stderr)
+        by_key = run("get", OUTBOX, 120, "-o", "-")
+        self.assertEqual((by_key.stdout, by_key.stderr), (text_of(120), ""))
 
     def test_a_range_warns_if_its_start_was_dropped(self):
         self.assertIn("number-dropped", run("cat", OUTBOX, "--number", "119..").stderr)
@@ -177,8 +177,7 @@ class Python(unittest.TestCase):
         with warnings.catch_warnings():
             warnings.simplefilter("error")
             self.assertEqual(shown([store.get(number=120, payload="text")]), expected([120]))
-        with self.assertWarnsRegex(UserWarning, "number 120"):
-            self.assertEqual(store.get_bytes(120), text_of(240).encode())
+            self.assertEqual(store.get_bytes(120), text_of(120).encode())
         with self.assertRaisesRegex(varve.Error, "dropped"):
             store.get(number=0)
 

@@ -111,6 +111,8 @@ class OpenLog(WithLog):
         with varve.open_log(self.path) as log:
             for end in 1000, 10_000:
                 log.append_batch(os.urandom(256) for _ in range(log.numbers().stop, end))
+                log.append_batch([bytes(4096)] * 1024)  # displaces them from the writer's memory
+                log.truncate_from(end)
                 for start in range(0, end, end // 7 + 1):
                     before = bytes_read()
                     page = [one.number for one in itertools.islice(log.records(start), 20)]
@@ -120,6 +122,7 @@ class OpenLog(WithLog):
     def test_a_replay_yields_every_record_before_a_damaged_one(self):
         with varve.open_log(self.path) as log:
             log.append_batch([b"first", b"second", b"third"])
+        with varve.open_log(self.path) as log:  # which has none of them in memory
             with open(self.path / "seg_0.bin", "r+b") as segment:
                 segment.seek(segment.read(100).index(b"second"))
                 segment.write(b"rot")

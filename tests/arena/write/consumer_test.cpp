@@ -31,6 +31,10 @@ Result<WriteReport> remove_mailer(io::FileSystem& files, bool dry_run = false) {
 
 // Equal records, so that no checksum can show that one has replaced another.
 Result<void> append_twins(Journal& journal, std::uint64_t count) {
+  constexpr std::uint64_t k_batch_records = 50;  // a batch stays in one segment
+  for (; count > k_batch_records; count -= k_batch_records) {
+    VARVE_TRY(append_twins(journal, k_batch_records));
+  }
   return journal.append_all(spans_of(std::vector<std::string>(count, noise(100))), true);
 }
 
@@ -230,7 +234,7 @@ TEST_F(ArenaPlace, WaitsForTheWritersSyncOnlyIfItMayWait) {
     EXPECT_TRUE(journal_->append_all(spans_of({"in flight"}), false));
     int polls = 0;
     files_.set_hook([&](const io::Call& call) {
-      if (call.kind == io::CallKind::read && call.path.ends_with("committed_end") && ++polls == 2) {
+      if (call.kind == io::CallKind::read && call.path.ends_with("committed_end") && ++polls == 3) {
         EXPECT_TRUE(journal_->sync());
       }
     });
@@ -425,7 +429,9 @@ TEST_F(ArenaPlace, APlaceOfAnotherLogKeepsAllRecords) {
 }
 
 TEST_F(ArenaPlace, SkipsDamageOnRequestAndContinuesAfterASalvage) {
-  ASSERT_TRUE(extend_log(*journal_, 60));
+  for (int record = 0; record < 60; ++record) {  // a batch would begin a segment at record 10
+    ASSERT_TRUE(extend_log(*journal_, 1));
+  }
   const LogFrame seventh = read_log(files_, "/log", *geometry_of(3)).at(7);
   ASSERT_TRUE(files_.rot("/log/seg_0.bin", seventh.place.offset + 30, base::as_bytes("rot")));
   EXPECT_EQ(take(*mailer_, 1), (RecordNumbers{6, 7}));

@@ -59,9 +59,12 @@ TEST(PlainLogReads, APageCostsAboutItsOwnBytesWhoeverHasFoundItsPlace) {
       }
     };
     append_page_records(log, records);
+    const std::string filler = noise(4000);  // displaces the records from the writer's memory
+    ASSERT_TRUE(log.append_batch(
+        std::vector<std::string_view>(RecentRecords::k_max_bytes / filler.size() + 1, filler)));
     expect_cheap_pages(100, "the appends");
 
-    ASSERT_TRUE(log.close());
+    ASSERT_TRUE(log.truncate_from(records) && log.close());
     log = varve::Log::open(path).value();
     ASSERT_TRUE(log.for_each(0, [&](std::uint64_t number, auto) {
       if (number + 1 == records) {
@@ -152,6 +155,8 @@ TEST_F(PlainLogReader, NeverMixesTwoHistoriesInAReplay) {
 
 TEST_F(PlainLogReader, ReportsADamagedEndInsteadOfEndingEarly) {
   append_page_records(log_, 5);
+  ASSERT_TRUE(log_.close());
+  log_ = open_plain(files_, 3000).value();  // so that it reads the records from the file
   const std::uint64_t third =
       LogReader::open(files_, "/log").value()->read_number(2).value()->position.offset;
   ASSERT_TRUE(files_.rot("/log/seg_0.bin", third, base::Bytes(k_header_bytes)));

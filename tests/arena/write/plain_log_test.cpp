@@ -16,6 +16,11 @@ class PlainLog : public testing::Test {
     EXPECT_TRUE(log.append_batch(records));
     return log;
   }
+  // The same log, whose writer has none of the records in memory.
+  varve::Log with_old_records(const std::vector<std::string_view>& records) {
+    EXPECT_TRUE(with_records(records).close());
+    return open_plain(files_).value();
+  }
 
   io::SimulatedFileSystem files_{{.environment = nullptr, .record = false}};
 };
@@ -103,12 +108,12 @@ TEST_F(PlainLog, ContinuesAfterItCouldNotCreateASegment) {
   EXPECT_EQ(replay_from(log, 0), (NumberedTexts{{0, large}, {1, "small"}, {2, large}}));
   EXPECT_EQ(verify(files_, "/log").words(Severity::warning), "");
 
-  // The first record of this batch is written, and nobody is told its number.
+  // The first record of this batch would fit the old segment.
   files_.set_fault(io::Fault{.for_good = true, .calls = io::mask_of(io::CallKind::open)});
   EXPECT_FALSE(log.append_batch(std::vector<std::string_view>{"small", large}));
   files_.set_fault(std::nullopt);
-  EXPECT_EQ(log.append("late").error().code, ErrorCode::poisoned);
-  EXPECT_EQ(log.truncate_from(2).error().code, ErrorCode::poisoned);
+  EXPECT_EQ(log.append("late"), 3U);
+  EXPECT_EQ(replay_from(log, 2), (NumberedTexts{{2, large}, {3, "late"}}));
 }
 
 TEST_F(PlainLog, KeepsTheSettingsOfAnExistingLog) {
@@ -202,7 +207,7 @@ TEST_F(PlainLog, ReadsWhatReplacedTheTruncatedRecords) {
 }
 
 TEST_F(PlainLog, ReportsDamageAfterTheRecordsBeforeIt) {
-  varve::Log log = with_records({"first", noise(300), "third"});
+  varve::Log log = with_old_records({"first", noise(300), "third"});
   ASSERT_TRUE(files_.rot("/log/seg_0.bin", 100, base::as_bytes("rot")));
   std::string seen;
   const auto replayed = log.for_each(0, [&](auto, std::string_view record) { seen += record; });
@@ -226,7 +231,7 @@ TEST_F(PlainLog, ReadsTheNextRecordAtTheSameCostInALongerLog) {
 TEST_F(PlainLog, ReadsNoMoreForAVisitorThatStopsThanAReaderDoesForItsBatches) {
   constexpr std::uint64_t k_records = 3000;
   const std::string record = noise(100);
-  varve::Log log = with_records(std::vector<std::string_view>(k_records, record));
+  varve::Log log = with_old_records(std::vector<std::string_view>(k_records, record));
   const auto reader = LogReader::open(files_, "/log").value();
   for (const std::uint64_t batch : {10U, 100U}) {
     const auto reads_of = [&](const auto& take_batch) {

@@ -135,12 +135,12 @@ std::string commands_for_policy(std::string_view queue, const QueuePolicy& polic
     limits += base::format(" --max-backoff {}ms", policy.max_backoff_ms);
   }
   const std::string name = base::shell_word(std::string(queue));
-  const std::string limit = base::format("`varve job policy STORE {} --reset{}`", name, limits);
-  const std::string pause = base::format("`varve job pause STORE {}`", name);
+  const std::string limit = base::format("varve job policy STORE {} --reset{}", name, limits);
+  const std::string pause = base::format("varve job pause STORE {}", name);
   if (!policy.paused) {
     return limit;
   }
-  return limits.empty() ? pause : limit + " and " + pause;
+  return limits.empty() ? pause : limit + " && " + pause;
 }
 
 std::vector<Consequence> lacking_policies(const io::Directory& backup, const io::Directory& store) {
@@ -153,7 +153,7 @@ std::vector<Consequence> lacking_policies(const io::Directory& backup, const io:
       out.push_back(model::consequence_of(
           "follow_up", model::Bound::exact, 1,
           base::format("only the backup has a policy for the queue {}; unless you have removed it, "
-                       "run {}",
+                       "run `{}`",
                        queue, commands_for_policy(queue, policy))));
     }
   }

@@ -40,7 +40,7 @@ Result<Json> request_for_saved_schedule(io::FileSystem& files, const std::string
                                         const std::string& id, std::uint64_t now_ms,
                                         const Budgets& budgets);
 
-// The commands that give `queue` this policy, each in backquotes.
+// One line for a shell, which gives `queue` this policy.
 std::string commands_for_policy(std::string_view queue, const QueuePolicy& policy);
 
 // See IntentRules::lacking.

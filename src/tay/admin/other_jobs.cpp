@@ -107,8 +107,8 @@ void state_joined_jobs(const BackupJobs& taken, Json::Array left,
     out.push_back(model::consequence_of(
         "follow_up", model::Bound::exact, count,
         base::format(
-            "the backup differs in {} ('{}'); to take one, run `varve job reschedule STORE "
-            "ID --from {}`, or `varve job unschedule` if the backup has cancelled it",
+            "the backup differs in {} ('{}'); cancel any that it has cancelled, and to take one, "
+            "run `varve job reschedule STORE ID --from {}`",
             model::count_of(count, "schedule"), base::join(schedules, "', '"),
             base::shell_word(taken.from)),
         Json::Array(schedules.begin(), schedules.end())));
@@ -140,8 +140,9 @@ void state_other_policies(const Snapshot& queue, const Snapshot& backup,
     }
     out.push_back(model::consequence_of(
         "follow_up", model::Bound::exact, count,
-        base::format("the backup's policies differ in {}, which --list names; to take them, run {}",
-                     model::count_of(count, "setting"), base::join(commands, " and ")),
+        base::format(
+            "the backup's policies differ in {}, which --list names; to take them, run `{}`",
+            model::count_of(count, "setting"), base::join(commands, " && ")),
         std::move(settings)));
   }
 }

@@ -86,13 +86,14 @@ std::string restore_text(const Session& session, const store::Salvaged& salvaged
 }  // namespace
 
 std::string with_store_named(std::string message, const std::string& path) {
-  constexpr std::string_view k_command = "`varve ";
   constexpr std::string_view k_placeholder = " STORE";
-  for (std::size_t start = message.find(k_command); start != std::string::npos;
-       start = message.find(k_command, start + 1)) {
-    const std::size_t end = message.find('`', start + 1);
-    if (const std::size_t at = message.find(k_placeholder, start); at < end) {
-      message.replace(at, k_placeholder.size(), ' ' + shell_word(path));
+  const std::string named = ' ' + shell_word(path);
+  bool is_in_command = false;
+  for (std::size_t at = 0; at < message.size(); ++at) {
+    is_in_command = is_in_command != (message[at] == '`');
+    if (is_in_command && std::string_view(message).substr(at).starts_with(k_placeholder)) {
+      message.replace(at, k_placeholder.size(), named);
+      at += named.size() - 1;
     }
   }
   return message;

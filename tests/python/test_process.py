@@ -304,6 +304,29 @@ DAEMONS = """
     raise SystemExit(7)
 """
 
+# The threads spend most of their time waiting for the GIL with a batch in hand.
+CLOSED_IN_SHUTDOWN = """
+    import sys, threading, varve
+    with varve.open_log("log") as log:
+        log.append_batch([b"x"] * 10)
+    reader, consumer = varve.LogReader("log"), varve.Consumer("log", "c")
+    class Closer:
+        def __del__(self, handles=(reader, consumer), write=sys.stdout.write):
+            for handle in handles:
+                handle.close()
+            write("closed")
+    sys.closer = Closer()
+    started = threading.Semaphore(0)
+    def repeat(call):
+        while call():
+            started.release()
+    for call in (lambda: reader.read_batch(0), consumer.read_batch):
+        threading.Thread(target=repeat, args=(call,), daemon=True).start()
+    for _ in range(100):
+        started.acquire()
+    sum(range(3_000_000))
+"""
+
 
 class Exit(ProcessTest):
     def test_daemon_threads_inside_varve_do_not_change_the_exit(self):
@@ -315,6 +338,11 @@ class Exit(ProcessTest):
             self.assertEqual(done.returncode, 7, done.stderr)
             for name in ("jobs", "log"):
                 self.assertEqual(varve.open(directory / name).verify().verdict, "clean")
+
+    def test_a_destructor_closes_readers_that_daemon_threads_are_using(self):
+        done = subprocess.run([sys.executable, "-B", "-c", textwrap.dedent(CLOSED_IN_SHUTDOWN)],
+                              cwd=self.scratch, capture_output=True, timeout=120, check=False)
+        self.assertEqual((done.returncode, done.stdout), (0, b"closed"), done.stderr)
 
 
 if __name__ == "__main__":

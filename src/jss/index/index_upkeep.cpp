@@ -45,7 +45,7 @@ class IndexUpkeep {
     for (const std::string& name : unwanted_) {
       note(remove(name));
     }
-    if (report_.removed != 0 && !options_.dry_run) {
+    if (report_.built + report_.removed != 0 && !options_.dry_run) {
       note(folder_->sync());
     }
     // The folder stays if it has other files, or another process has just put an index there.

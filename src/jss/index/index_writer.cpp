@@ -231,7 +231,9 @@ Result<std::uint64_t> IndexWriter::publish(const OpenSegment& segment, const io:
     return is_named(home, name, segment.file->file()).value_or(false);
   };
   if (is_current()) {
-    VARVE_TRY(staged.publish(*target, io::Replace::yes));
+    VARVE_TRY(staged.file().sync());
+    VARVE_TRY(folder.rename(staged.name(), folder, *target));
+    staged.keep();
     if (is_current()) {
       return bytes;
     }

@@ -35,8 +35,9 @@ class IndexWriter {
   void add(const BlockColumns& block, const IndexEntry& entry, const std::vector<bool>& dropped,
            base::ByteSpan stored);
 
-  // Durably replaces the index of a trusted segment, which is `name` in `home`, and returns its
-  // size. ErrorCode::locked if another process writes that index, or has replaced the segment.
+  // Replaces the index of a trusted segment, which is `name` in `home`, and returns its size. The
+  // caller syncs `folder`, which it can do once for many indexes. ErrorCode::locked if another
+  // process writes that index, or has replaced the segment.
   Result<std::uint64_t> publish(const OpenSegment& segment, const io::Directory& home,
                                 const std::string& name, io::Directory& folder,
                                 unsigned threads) &&;

@@ -242,7 +242,8 @@ Result<std::uint64_t> replace_segment(io::Directory& home, const std::string& na
   if (const auto folder = home.open_directory(k_index_folder); folder && index_name(name)) {
     IndexWriter own(made.head.header);
     IndexWriter& index = rewrite.index != nullptr ? *rewrite.index : own;
-    if (!std::move(index).publish(made, home, name, **folder, rewrite.threads)) {
+    if (!std::move(index).publish(made, home, name, **folder, rewrite.threads) ||
+        !(*folder)->sync()) {
       (void)remove_index(home, name);  // another process may have indexed the old segment
     }
   }

@@ -1,10 +1,19 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A compaction, and a read that it overtakes, are linear in the number of segments.
+// What a compaction, a read that it overtakes, and indexing cost per segment.
+#include "jss/index/index_upkeep.hpp"
 #include "tests/jss/crash_support.hpp"
 #include "tests/sim/call_count.hpp"
 
 namespace varve::jss::test {
 namespace {
+
+// "/a", without an active segment.
+void make_sealed_archive(io::SimulatedFileSystem& files, std::uint64_t segments) {
+  EXPECT_TRUE(Writer::create(files, "/a"));
+  const auto writer = Writer::open(files, "/a", crash_options(1)).value();
+  EXPECT_TRUE(append_until(*writer, 4 * segments) && writer->close());
+  std::ignore = files.erase("/a/" + *segment_name(segments));
+}
 
 TEST(JssCompactionCost, ListsTheArchiveEquallyOftenAtAnySize) {
   using varve::test::CallCount;
@@ -14,10 +23,7 @@ TEST(JssCompactionCost, ListsTheArchiveEquallyOftenAtAnySize) {
   };
   const auto cost = [](std::uint64_t segments) {
     io::SimulatedFileSystem files({.record = false});
-    EXPECT_TRUE(Writer::create(files, "/a"));
-    const auto writer = Writer::open(files, "/a", crash_options(1)).value();
-    EXPECT_TRUE(append_until(*writer, 4 * segments) && writer->close());
-    std::ignore = files.erase("/a/" + *segment_name(segments));  // the archive ends sealed
+    make_sealed_archive(files, segments);
     const auto view = format().open(files, "/a", {}).value();
     files.set_trace(true);
     EXPECT_GT(compact(files, "/a", {.threads = 1}).value().rewritten.size(), segments / 2);
@@ -32,6 +38,17 @@ TEST(JssCompactionCost, ListsTheArchiveEquallyOftenAtAnySize) {
   EXPECT_LT(large.compaction.calls, 5 * small.compaction.calls);
   EXPECT_EQ(large.overtaken_read.listings, small.overtaken_read.listings);
   EXPECT_LT(large.overtaken_read.calls, 5 * small.overtaken_read.calls);
+}
+
+TEST(JssIndexCost, SyncsItsFolderOnceForAllSegments) {
+  const auto directory_syncs = [](std::uint64_t segments) {
+    io::SimulatedFileSystem files({.record = false});
+    make_sealed_archive(files, segments);
+    files.set_trace(true);
+    EXPECT_EQ(update_index(files, "/a", {.threads = 1}).value().built, segments);
+    return std::ranges::count(files.trace(), io::CallKind::directory_sync, &io::Call::kind);
+  };
+  EXPECT_EQ(directory_syncs(12), directory_syncs(3));
 }
 
 }  // namespace

@@ -85,8 +85,9 @@ void RecordedArchive::announce_retention() {
     return;
   }
   // If the archive cannot be listed, opening its writer reports why.
-  if (const auto listed = list()) {
-    options_.notify(describe_retention(*place_->directory, **listed, options_.keep,
+  if (auto listed = list()) {
+    snapshot_ = *std::move(listed);  // so that the first pass need not read the segments again
+    options_.notify(describe_retention(*place_->directory, *snapshot_, options_.keep,
                                        world_.environment.now_us()));
   }
 }

@@ -21,8 +21,7 @@ from measure import VARVE, Report, scratch_directory
 
 DAY, YEAR = 24, 8760
 EVENTS, EVENT_INTERVAL = 20, 0.5
-# Longer than the work that follows a start or an event.
-SETTLING_SECONDS = 3
+SETTLING_SECONDS = 3  # longer than the polls that follow an event
 LIBC = ctypes.CDLL(None)
 
 type Child = subprocess.Popen[str]
@@ -73,10 +72,11 @@ class AgedFeed:
         run(*self.feed, "--catch-up")
         past = [event(number) for number in range(1, hours)]
         run("append", self.source, lines=past)
-        rows = subprocess.check_output([VARVE, "cat", "--from", "2", self.source], text=True)
+        rows = subprocess.check_output([VARVE, "cat", "--seq", "2..", self.source], text=True)
         run("append", "--block-rows", "1", "--rotation-bytes", "1", self.archive, lines=[rows])
         if len(list(self.archive.glob("seg_*.jss"))) < hours - 1:
             raise SystemExit("the archive has too few segments")
+        run("compact", self.archive)
         run(*self.feed, "--catch-up")
 
     def start(self, *command: str | pathlib.Path, stdout: int = subprocess.DEVNULL) -> Child:
@@ -110,6 +110,16 @@ class AgedFeed:
                 time.sleep(0.02)
 
 
+def await_rest(children: list[Child]) -> None:
+    """Waits for the end of the checks that a start runs in the background, if they have one."""
+    used = 0.0
+    for _ in range(60):
+        time.sleep(1)
+        before, used = used, sum(map(processor_seconds, children))
+        if used - before < 0.03:
+            return
+
+
 def compare(report: Report, name: str, figures: list[float], unit: str) -> None:
     for hours, figure in zip((DAY, YEAR), figures, strict=True):
         report.note(f"aged store, {name}, {hours:,} segments", figure, unit)
@@ -137,6 +147,7 @@ def measure_readers(report: Report, feeds: list[AgedFeed], idle_seconds: float) 
             compare(report, f"{one}, {name}", [scale * seconds for seconds in used], unit)
 
     post(1)
+    await_rest([child for own in readers for child in own.values()])
     post(2)
     cost("one event", lambda: post(EVENTS), 1000 / EVENTS, "ms")
     cost("idle", lambda: time.sleep(idle_seconds), 100 / idle_seconds, "% of a core")

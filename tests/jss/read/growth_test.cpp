@@ -42,7 +42,8 @@ struct GrowingArchive {
     EXPECT_TRUE(files.open_file(file, io::OpenMode::read_write).value()->write_at(bytes, 0));
   }
   void list_gap() {
-    const model::Gap gap{.first = 100, .last = 101, .cause = "a test"};
+    const model::Gap gap{
+        .first = 2, .last = 3, .cause = "a test", .state = model::Gap::State::accepted};
     EXPECT_TRUE(record_gap(*files.open_directory(path).value(), gap, *segment_name(0)));
   }
 

@@ -169,7 +169,7 @@ Result<void> StoreExplainer::explain_side_file(const std::string& file,
                  opened->read_at(std::as_writable_bytes(std::span(part)), begin));
     part.resize(got);
     rows.container(begin, got, 0, "side file", "",
-                   "not a part of the format; only `varve verify` checks it");
+                   "not a part of the format, and not checked here");
     add_plain_rows(rows, begin, part);
   }
   return {};

@@ -5,6 +5,7 @@
 #include <fstream>
 
 #include "jss/read/gap_notes.hpp"
+#include "store/explain_store.hpp"
 #include "tests/explorer/explorer_support.hpp"
 #include "varve/tay.hpp"
 
@@ -249,6 +250,23 @@ TEST_F(ExplorerContent, AnOpenGapIsADoubtHoweverManyClosedOnesPrecedeIt) {
       get("explain", {{"file", std::string(jss::k_gaps_note_name)}, {"offset", "0"}});
   EXPECT_EQ(bytes.at("/verdict") + ' ' + bytes.at("/rows/0/field"), "clean side file");
   EXPECT_FALSE(bytes.text.contains("away"));
+
+  // The command prints it.
+  struct Values final : ExplainSink {
+    bool add(ExplainRow row) override {
+      all.push_back(std::move(row.value));
+      return true;
+    }
+    std::vector<std::string> all;
+  } values;
+  FindingList findings;
+  const output::ExplainTarget target{
+      &io::posix_file_system(), find_format("jss"), path_, {}, output::SideFiles::shown};
+  EXPECT_EQ(
+      output::StoreExplainer(target, values, findings).run({std::string(jss::k_gaps_note_name), 0}),
+      Verdict::clean);
+  ASSERT_EQ(values.all.size(), 32U);
+  EXPECT_TRUE(values.all.back().contains("away"));
 }
 
 }  // namespace

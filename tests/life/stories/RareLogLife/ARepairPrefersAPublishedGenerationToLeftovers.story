@@ -5,7 +5,7 @@ shows limit: replaced generation without CURRENT
 0 append
 1 append
 2 append
-868 crash: power failure
+508868 crash: kill
 15 close
 25 harm: missing file in CURRENT
 20 read
@@ -77,7 +77,7 @@ operator repair
 62 append
 63 harm: unreadable sector in format.json
 64 append
-66 harm: missing file in seg_1.bin
+30066 harm: missing file in seg_1.bin
 68 drop
 69 backup
 70 drop

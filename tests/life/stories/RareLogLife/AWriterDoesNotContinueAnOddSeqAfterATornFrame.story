@@ -50,7 +50,7 @@ shows limit: cut end of a log
 50 follow
 51 append
 52 fill or free
-53 harm: flipped bit in format.json
+33053 harm: flipped bit in format.json
 54 close
 55 append
 57 append
@@ -61,10 +61,11 @@ shows limit: cut end of a log
 62 close
 63 read
 65 append
-67 harm: emptied file in CURRENT
+72067 harm: emptied file in CURRENT
 69 close
 70 repair: repair by fill; harmless repair; salvage that keeps the numbers
 71 drop
+48074 harm: flipped bit in committed_end
 75 harm: shortened file in seg_0.bin
 76 append
 77 harm: flipped bit in seg_0.bin

@@ -86,7 +86,7 @@ shows consent to unproven data
 90 repair: repair by fill; harmless repair; records filled; salvage that keeps the numbers
 91 drop
 94 close
-95 harm: unreadable sector in format.json
+22095 harm: unreadable sector in format.json
 96 append
 97 truncate
 98 append

@@ -247,7 +247,9 @@ Result<void> recall_last_events(DatabaseSession& session, const model::Cursor& c
 
 Result<bool> resume(DatabaseSession& session, std::optional<model::Cursor>& cursor) {
   MissedTimes& missed = session.missed;
-  VARVE_ASSIGN(const bool is_first_run, missed.read());
+  VARVE_TRY(missed.read());
+  // The time is committed with the missed times. Their tables may be committed sooner, with a view.
+  const bool is_first_run = !missed.read_us();
   if (!cursor) {
     return true;
   }

@@ -156,6 +156,17 @@ class Sqlite(AnyDatabase, RecordTest):
 class Postgres(OnPostgres, AnyDatabase, RecordTest):
     DUMP, MODE_JSON = "postgres.sql", "mode_json::text"
 
+    def test_a_first_start_that_ends_after_changing_a_view_keeps_the_exporters_gap(self):
+        self.load("exporter")
+        self.publish(EVENTS)
+        options = "--table", "posts", "--keep", "all"
+        self.db.run("alter table varve_place add constraint stop check (false) not valid")
+        self.assertIn('"stop"', self.feed(*options, code=74))
+        self.assertEqual(self.db.rows("select count(*) from varve_missed"), [(0,)])
+        self.db.run("alter table varve_place drop constraint stop")
+        self.feed(*options)
+        self.assertEqual(self.posts(), [("edited", 7), ("d", None), ("e", None), ("f", None)])
+
     def test_whoever_could_read_a_view_still_can(self):
         self.load("exporter")
         self.publish(EVENTS)

@@ -67,13 +67,12 @@ std::string hashes_text(const std::set<std::uint64_t>& hashes) {
 
 }  // namespace
 
-Result<bool> MissedTimes::read() {
-  bool is_new = false;
+Result<void> MissedTimes::read() {
   for (const std::string_view table : {k_missed_table, k_reached_table}) {
-    VARVE_ASSIGN(is_new, layout_.prepare_own(database_, table,
-                                             "since_us bigint, until_us bigint, records text, "
-                                             "resyncs text, description text primary key",
-                                             "(description)"));
+    VARVE_TRY(layout_.prepare_own(database_, table,
+                                  "since_us bigint, until_us bigint, records text, "
+                                  "resyncs text, description text primary key",
+                                  "(description)"));
     VARVE_ASSIGN(const auto rows,
                  database_.query("select since_us, until_us, records, resyncs, description from " +
                                  layout_.own(table)));
@@ -93,7 +92,7 @@ Result<bool> MissedTimes::read() {
       }
     }
   }
-  return is_new;
+  return {};
 }
 
 void MissedTimes::reach(std::int64_t time_us) {

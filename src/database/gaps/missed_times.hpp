@@ -29,8 +29,8 @@ class MissedTimes {
   MissedTimes(Database& database, const DatabaseLayout& layout, const DatabaseOptions& options)
       : database_(database), layout_(layout), options_(options) {}
 
-  // Call it first. True if it has created the tables.
-  Result<bool> read();
+  // Call it first.
+  Result<void> read();
 
   // Absent if the database has read nothing, and the keeper has stated no time yet.
   std::optional<std::int64_t> read_us() const { return read_us_; }

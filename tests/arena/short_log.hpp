@@ -14,10 +14,16 @@ inline JournalOptions restarting(std::uint64_t segment_bytes) {
   return options;
 }
 
+// Many records are appended in several batches, since each batch lies in one segment.
 inline Result<void> extend_log(Journal& journal, std::uint64_t count) {
   VARVE_ASSIGN(const RecordNumbers numbers, journal.numbers());
   std::vector<std::string> texts;
   for (std::uint64_t i = 0; i < count; ++i) {
+    constexpr std::size_t k_max_batch_records = 12;
+    if (texts.size() == k_max_batch_records) {
+      VARVE_TRY(journal.append_all(spans_of(texts), false));
+      texts.clear();
+    }
     texts.push_back(crash_payload(numbers.end + i));
   }
   return journal.append_all(spans_of(texts), true);

@@ -86,8 +86,12 @@ void SalvagedPlaces::pass_frame(LogPlace place, const FrameHeader& header, bool 
     ++kept_;
     kept_crc_ = header.crc32;
   }
+  // After a loss, a batch's mark is read as the nearest count that it can stand for.
+  constexpr std::uint32_t k_max_lost_frames = 1U << 16U;
+  const std::uint32_t count =
+      last_ ? count_within(header.seq, last_->seq + 1, next_ ? 0 : k_max_lost_frames) : header.seq;
   if (!next_ && last_) {
-    if (const std::uint32_t step = header.seq - last_->seq; step != 0 && step < k_backwards_seqs) {
+    if (const std::uint32_t step = count - last_->seq; step != 0 && step < k_backwards_seqs) {
       next_ = last_->ordinal + step;
     }
   }
@@ -95,7 +99,7 @@ void SalvagedPlaces::pass_frame(LogPlace place, const FrameHeader& header, bool 
     last_.reset();
     return;
   }
-  last_ = {*next_, header.seq};
+  last_ = {*next_, count};
   ++*next_;
   for (Consumer& consumer : consumers_) {
     if (consumer.is_settled || consumer.ordinal != *next_) {

@@ -20,6 +20,7 @@ inline constexpr std::uint32_t k_max_marked_frames = 255;
 // Keeps the marks of low counts far from those counts, and from the end marker's seq.
 inline constexpr std::uint32_t k_mark_pattern = 0xB47C40;
 inline constexpr unsigned k_mark_shift = 8;
+inline constexpr std::uint32_t k_marked_count_mask = UINT32_MAX >> k_mark_shift;
 
 // The seq of a frame that `following` more must follow. With 0, it is the count.
 inline std::uint32_t seq_of(std::uint32_t count, std::uint32_t following) {
@@ -36,6 +37,11 @@ inline std::uint32_t following_in_batch(std::uint64_t index, std::uint64_t frame
 inline std::uint32_t following_of(std::uint32_t seq, std::uint32_t count) {
   const std::uint32_t following = seq & k_max_marked_frames;
   return seq != count && seq == seq_of(count, following) ? following : 0;
+}
+
+// The low bits of the count, if `seq` is a mark.
+inline std::uint32_t count_in_mark(std::uint32_t seq) {
+  return seq >> k_mark_shift ^ k_mark_pattern;
 }
 
 inline bool is_mark_of(std::uint32_t seq, std::uint32_t count) {
@@ -61,8 +67,7 @@ inline bool is_one_bit_off(std::uint32_t seq, std::uint32_t count) {
 // The count of a frame without a neighbour, which is expected in [least, least + range]. Returns
 // `seq` unless only its reading as a mark lies there.
 inline std::uint32_t count_within(std::uint32_t seq, std::uint32_t least, std::uint32_t range) {
-  constexpr std::uint32_t k_count_mask = UINT32_MAX >> k_mark_shift;
-  const std::uint32_t ahead = ((seq >> k_mark_shift ^ k_mark_pattern) - least) & k_count_mask;
+  const std::uint32_t ahead = (count_in_mark(seq) - least) & k_marked_count_mask;
   const bool is_mark = seq - least > range && ahead <= range && is_mark_of(seq, least + ahead);
   return is_mark ? least + ahead : seq;
 }

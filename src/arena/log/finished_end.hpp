@@ -18,14 +18,21 @@ class FinishedEnd {
   // The note in committed_end, as advance() last read it.
   const std::optional<LogPlace>& committed() const { return committed_; }
 
+  // The batch at known(), if the last scan found it unfinished. judge() tells whether that is
+  // damage.
+  const std::optional<SegmentImage::Unfinished>& unfinished() const { return unfinished_; }
+
   // Moves known() past the frame at `wanted` if its batch is finished, and returns it. It reads
   // nothing if that is known already, if a later segment exists, or if the log's batches are not
   // atomic; and no frames if committed_end covers `wanted`. It never syncs.
   Result<LogPlace> advance(const StoreMap& map, LogPlace wanted);
 
  private:
+  Result<void> scan(const SegmentRun& run, LogPlace wanted, bool has_note);
+
   LogPlace known_;
   std::optional<LogPlace> committed_;
+  std::optional<SegmentImage::Unfinished> unfinished_;
   // The last segment when it ended in an unfinished batch that nobody was writing.
   std::optional<io::FileIdentity> abandoned_;
 };

@@ -115,15 +115,7 @@ Result<BatchTail> scan_batches(const SegmentRun& run, const SegmentImage& image,
   }
   VARVE_ASSIGN(const std::uint32_t count, expected_count(run, image, from, first.header));
   BatchFollower follower(count);
-  // As after damage, the run begins with small reads and ignores the image's horizon.
-  RunStart start{.offset = from, .behind_damage = true, .end = to};
-  RunEnd end;
-  do {
-    VARVE_ASSIGN(end, walk_run(image, start, {}, follower));
-    start.bytes_before += end.offset - start.offset;
-    start.offset = end.offset;
-  } while (end.kind == UnitKind::frame);  // a large one, which is trusted as a run's first
-
+  VARVE_ASSIGN(const RunEnd end, walk_valid_frames(image, from, to, follower));
   // At `to`, any header is reported as a marker.
   const bool has_marker =
       end.kind == UnitKind::marker && end.header.raw_len == 0 && end.header.seq == k_marker_seq;
@@ -132,57 +124,6 @@ Result<BatchTail> scan_batches(const SegmentRun& run, const SegmentImage& image,
     VARVE_ASSIGN(is_unfinished, may_end_in_seq(image, *odd));
   }
   return is_unfinished ? follower.without_last_batch(end) : BatchTail{end, end.offset};
-}
-
-Result<bool> has_unwritten_sector(const SegmentImage& image, std::uint64_t offset,
-                                  const FrameHeader& header) {
-  constexpr std::uint64_t k_sector_bytes = 512;
-  const bool has_length = is_frame_header(header, image.logical_bytes() - offset);
-  const std::uint64_t length = has_length ? header.frame_bytes() : k_header_bytes;
-  base::Bytes marker;
-  append_marker(marker);
-  base::Bytes part;
-  for (std::uint64_t done = 0; done < length; done += part.size()) {
-    part.resize(k_sector_bytes - (offset + done) % k_sector_bytes);
-    VARVE_TRY(image.read(part, offset + done));
-    for (std::size_t i = 0; i < part.size() && done + i < marker.size(); ++i) {
-      part[i] &= ~marker[done + i];
-    }
-    if (find_nonzero(part) == part.size()) {
-      return true;
-    }
-  }
-  return false;
-}
-
-Result<void> fix_batch_end(const StoreMap& map, SegmentImage& image) {
-  const auto from = acknowledged_offset(map);
-  if (!from) {
-    return {};
-  }
-  VARVE_ASSIGN(const BatchTail tail, scan_batches(map.run(), image, *from));
-  if (!tail.is_unfinished() && tail.end.kind != UnitKind::invalid) {
-    // Zeros right at the note may lie anywhere, if the note belongs to other segments.
-    if (tail.end.kind == UnitKind::marker || tail.end.offset != *from) {
-      image.set_horizon(tail.finished_end);
-    }
-    return {};
-  }
-  const unsigned wait_ms = image.quiet_since_ns() ? 0 : WalkOptions().settle_ms;
-  VARVE_ASSIGN(const bool is_in_progress, changes_within(image, tail.end, wait_ms));
-  if (is_in_progress) {
-    image.set_horizon(tail.finished_end);
-    return {};
-  }
-  if (tail.is_unfinished()) {
-    image.set_unfinished({tail.finished_end, tail.end.offset});
-  }
-  VARVE_ASSIGN(const bool is_interrupted,
-               has_unwritten_sector(image, tail.end.offset, tail.end.header));
-  if (is_interrupted) {
-    image.set_interrupted_write(tail.finished_end);
-  }
-  return {};
 }
 
 }  // namespace varve::arena

@@ -36,13 +36,4 @@ std::optional<std::uint64_t> acknowledged_offset(const StoreMap& map);
 Result<BatchTail> scan_batches(const SegmentRun& run, const SegmentImage& image, std::uint64_t from,
                                std::uint64_t to = UINT64_MAX);
 
-// Whether a sector of the unit with this header still has what it had before the unit was written:
-// zeros, and its part of the end marker.
-Result<bool> has_unwritten_sector(const SegmentImage& image, std::uint64_t offset,
-                                  const FrameHeader& header);
-
-// Follows fix_horizon() for the last segment. It puts the horizon between two batches, or notes in
-// the image a batch that no writer is finishing.
-Result<void> fix_batch_end(const StoreMap& map, SegmentImage& image);
-
 }  // namespace varve::arena

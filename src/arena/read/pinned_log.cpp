@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "arena/read/batch_tail.hpp"
+#include "arena/read/interrupted_write.hpp"
 #include "arena/read/log_walk.hpp"
 #include "engine/files/pinning_view.hpp"
 #include "io/join.hpp"
@@ -89,7 +89,7 @@ Result<std::unique_ptr<SegmentImage>> open_last_segment(const StoreMap& map) {
   shared.sought = true;
   if (std::uint64_t unset = SharedHorizon::k_unset; shared.offset == unset) {
     VARVE_TRY(fix_horizon(*image));
-    VARVE_TRY(fix_batch_end(map, *image));
+    fix_batch_end(map, *image);
     shared.offset.compare_exchange_strong(unset, image->horizon().value_or(unset));
   }
   if (shared.offset != SharedHorizon::k_unset) {

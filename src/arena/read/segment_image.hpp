@@ -9,7 +9,7 @@
 #include <span>
 #include <string>
 
-#include "arena/codec/layout.hpp"
+#include "arena/codec/codec.hpp"
 #include "base/bytes.hpp"
 #include "varve/file_system.hpp"
 
@@ -34,12 +34,17 @@ class SegmentImage {
   // If set, readers take the log to end here: where it ended when the reading began.
   std::optional<std::uint64_t> horizon() const { return horizon_; }
   void set_horizon(std::uint64_t offset) { horizon_ = offset; }
-  // The valid frames of a batch that lacks its last ones (batch_tail.hpp). A walk treats them as a
+  // The first valid frames of a batch that lacks others (batch_tail.hpp). A walk treats them as a
   // torn frame. Setting them removes the horizon.
   struct Unfinished {
     std::uint64_t begin = 0;
     std::uint64_t end = 0;
-    bool contains(std::uint64_t offset) const { return begin <= offset && offset < end; }
+    HeaderCheck at_end;         // what was there instead of a valid frame
+    bool is_one_write = false;  // whatever is valid after `end` belongs to the batch too
+
+    bool contains(std::uint64_t offset) const {
+      return offset == begin || (begin < offset && offset < end);
+    }
   };
   const std::optional<Unfinished>& unfinished() const { return unfinished_; }
   void set_unfinished(const Unfinished& frames) {

@@ -224,22 +224,33 @@ Result<std::optional<Damage>> judge_zeros(const SegmentImage& image, bool is_fin
       options.policy == Policy::strict ? std::nullopt : std::optional(search.first->offset)};
 }
 
-Result<Damage> judge_batch(const SegmentImage& image, RunEnd at, TailScanner& scanner) {
-  const std::uint64_t valid_end = image.unfinished().value().end;
-  VARVE_ASSIGN(const HeaderCheck there, check_header_at(image, valid_end));
-  // After a header of zeros, an end marker alone proves nothing (section 4).
-  VARVE_ASSIGN(const Search search,
-               search_from(valid_end + 1, there.kind != UnitKind::zero_header, scanner));
+Result<Damage> judge_batch(const SegmentImage& image, RunEnd at, const WalkOptions& options,
+                           TailScanner& scanner) {
+  const SegmentImage::Unfinished& batch = image.unfinished().value();
+  const RunEnd gap{batch.at_end.kind, batch.end, batch.at_end.header, {}};
+  Search search;
+  if (!batch.is_one_write) {
+    // After a header of zeros, an end marker alone proves nothing (section 4).
+    VARVE_ASSIGN(search, search_from(gap.offset + 1, gap.kind != UnitKind::zero_header, scanner));
+  }
   at.kind = UnitKind::invalid;
   at.fault = {k_unfinished_batch, 0, {}, {}};
-  const Damage::Kind unproven = search.given_up ? Damage::Kind::undecided : Damage::Kind::torn;
-  return Damage{search.first ? Damage::Kind::committed : unproven, at, search.first, std::nullopt};
+  if (!search.first && !search.given_up) {
+    return Damage{Damage::Kind::torn, at, {}, {}};
+  }
+  // Last, so that no proof is younger than the gap.
+  VARVE_ASSIGN(const bool changed, changed_meanwhile(image, gap, options.settle_ms));
+  if (changed) {
+    return Damage{Damage::Kind::in_progress, at, {}, {}};
+  }
+  const auto kind = search.first ? Damage::Kind::committed : Damage::Kind::undecided;
+  return Damage{kind, at, search.first, {}};
 }
 
 Result<Damage> judge(const SegmentImage& image, bool is_final, const RunEnd& at,
                      const WalkOptions& options, TailScanner& scanner) {
   if (image.unfinished() && image.unfinished()->contains(at.offset)) {
-    return judge_batch(image, at, scanner);
+    return judge_batch(image, at, options, scanner);
   }
   Damage damage;
   damage.at = at;

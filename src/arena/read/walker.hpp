@@ -98,8 +98,9 @@ Result<Damage> judge(const SegmentImage& image, bool is_final, const RunEnd& at,
                      const WalkOptions& options, TailScanner& scanner);
 
 // Judges the image's unfinished batch, from its frame `at`: a torn tail, unless something valid
-// follows the bytes that it lacks.
-Result<Damage> judge_batch(const SegmentImage& image, RunEnd at, TailScanner& scanner);
+// follows the bytes that it lacks, and may be of a later write.
+Result<Damage> judge_batch(const SegmentImage& image, RunEnd at, const WalkOptions& options,
+                           TailScanner& scanner);
 
 // A header of zeros ends a segment, unless it is among dropped records and a valid unit follows.
 Result<std::optional<Damage>> judge_zeros(const SegmentImage& image, bool is_final, RunEnd at,
@@ -265,6 +266,21 @@ Result<RunEnd> walk_run(const SegmentImage& image, const RunStart& start,
   return end;
 }
 
+// walk_run() for a caller that expects few frames in [from, to), and ignores the image's horizon.
+template <class Handler>
+Result<RunEnd> walk_valid_frames(const SegmentImage& image, std::uint64_t from, std::uint64_t to,
+                                 Handler& handler) {
+  for (RunStart start{.offset = from, .behind_damage = true, .end = to};;) {
+    VARVE_ASSIGN(const RunEnd end, walk_run(image, start, {}, handler));
+    if (end.kind != UnitKind::frame) {
+      return end;
+    }
+    // A large frame is trusted only as the first of a run.
+    start.bytes_before += end.offset - start.offset;
+    start.offset = end.offset;
+  }
+}
+
 // Walks one segment from `start` to its end. `on_damage(const Damage&) -> Result<bool>` is told of
 // each bad frame, after the frames before it were delivered; false stops. The scanner, if given,
 // is left behind for look_behind().
@@ -282,8 +298,8 @@ Result<SegmentEnd> walk_segment(const SegmentImage& image, bool is_final, std::u
     const bool withholds = options.withholds_interrupted_write &&
                            at.offset >= image.interrupted_write().value_or(UINT64_MAX);
     if (run.end != UINT64_MAX && image.unfinished()->contains(at.offset)) {
-      VARVE_ASSIGN(const Damage batch, judge_batch(image, at, scanner));
-      if (batch.kind != Damage::Kind::torn && options.policy != Policy::strict && !withholds) {
+      VARVE_ASSIGN(const Damage batch, judge_batch(image, at, options, scanner));
+      if (batch.proof && options.policy != Policy::strict && !withholds) {
         // The batch may have been acknowledged, so its intact frames are shown.
         run = {at.offset, run.behind_damage};
         continue;

@@ -99,6 +99,8 @@ class Journal::Impl {
     return std::unique_ptr<Journal>(new Journal(std::move(impl)));
   }
 
+  static Impl& of(Journal& journal) { return *journal.impl_; }
+
   Result<void> open();
   // Sets `own_reader`. Call it after open(), before the journal is shared. Appends must not be
   // buffered.

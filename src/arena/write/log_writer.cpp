@@ -186,7 +186,7 @@ Result<void> LogWriter::close_segment(std::uint64_t min_file_bytes) {
 }
 
 // Section 6 step 4. The old segment is whole and durable before the new name exists.
-Result<void> LogWriter::roll_over(std::uint64_t frame_bytes) {
+Result<void> LogWriter::roll_over(std::uint64_t frame_bytes, NewSegment start) {
   VARVE_TRY(guarded([&] { return close_segment(file_bytes_); }));
   const std::uint64_t unused = std::max(std::exchange(reserved_end_, 0), base_) - base_;
   ahead_.reset();
@@ -201,6 +201,11 @@ Result<void> LogWriter::roll_over(std::uint64_t frame_bytes) {
   earlier_bytes_ += base_;
   VARVE_TRY(guarded([&]() -> Result<void> {
     VARVE_TRY(enter_segment(*std::move(created), segment_ + 1, frame_bytes));
+    if (start == NewSegment::marker) {
+      base::Bytes marker;
+      append_marker(marker);
+      VARVE_TRY(file_->write_at(marker, 0));
+    }
     return sync_new_segment();
   }));
   if (unused != 0) {
@@ -312,7 +317,8 @@ Result<LogPlace> LogWriter::add_batch(FrameBatch& frames) {
   const std::uint64_t bytes = frames.bytes().size();
   VARVE_ASSERT(bytes + k_header_bytes <= geometry_.segment_bytes);
   if (must_end_early(bytes) || bytes + k_header_bytes > geometry_.segment_bytes - end().offset) {
-    VARVE_TRY(roll_over(bytes));
+    // If a power failure loses the batch's first sector, zeros there would look like damage.
+    VARVE_TRY(roll_over(bytes, NewSegment::marker));
   }
   return guarded([&]() -> Result<LogPlace> {
     const LogPlace place = end();

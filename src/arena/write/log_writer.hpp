@@ -140,7 +140,8 @@ class LogWriter {
   }
   bool omits_holes() const { return shape_.without_holes && ends_segments_early(); }
   Result<void> close_segment(std::uint64_t min_file_bytes);
-  Result<void> roll_over(std::uint64_t frame_bytes);
+  enum class NewSegment : std::uint8_t { zeros, marker };
+  Result<void> roll_over(std::uint64_t frame_bytes, NewSegment start = NewSegment::zeros);
   Result<void> grow(std::uint64_t end);
   Result<void> fill_ahead(std::uint64_t end);
   bool must_end_early(std::uint64_t frame_bytes) const;

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "arena/log/losses.hpp"
-#include "arena/read/batch_tail.hpp"
+#include "arena/read/interrupted_write.hpp"
 #include "arena/write/unfinished_batch.hpp"
 #include "base/checksum.hpp"
 #include "base/format.hpp"

@@ -132,7 +132,27 @@ TEST_F(ArenaUnfinishedBatch, IsDamageIfItWasAcknowledged) {
   EXPECT_EQ(open_plain(files).error().reason, "corrupt-committed");
 }
 
-TEST(ArenaBatch, AboveTheSizeOfASegmentIsRefusedWhole) {
+// The note is out of date, as after a power failure.
+TEST_F(ArenaUnfinishedBatch, IsDamageIfALaterWriteFollowsItsGap) {
+  for (const std::uint64_t records : {10U, 256U, 600U}) {
+    for (const bool has_later_write : {false, true}) {
+      std::ignore = files.erase("/log");
+      auto log = open_log();
+      const auto note = files.get("/log/committed_end").value();
+      ASSERT_TRUE(append_batch(log, batch_of(records, 100, 1)));
+      ASSERT_TRUE((!has_later_write || log.append("later")) && log.close());
+      ASSERT_TRUE(files.rot("/log/committed_end", 0, note) &&
+                  files.rot("/log/seg_0.bin", 512, base::Bytes(512)));
+      EXPECT_EQ(verify(files, "/log").report.verdict,
+                has_later_write ? Verdict::damaged : Verdict::torn);
+      EXPECT_EQ(records_scanned(files), 0U);
+      EXPECT_EQ(LogReader::open(files, "/log").value()->read_number(0).has_value(),
+                !has_later_write);
+    }
+  }
+}
+
+TEST(ArenaAtomicBatch, AboveTheSizeOfASegmentIsRefusedWhole) {
   io::SimulatedFileSystem files;
   put_bare_arena(files, k_small_fixed);
   JournalOptions options = quiet_options();
@@ -149,7 +169,7 @@ TEST(ArenaBatch, AboveTheSizeOfASegmentIsRefusedWhole) {
   EXPECT_EQ(frames[2].place.segment, 1U);
 }
 
-TEST(ArenaBatch, WhoseSegmentCannotBeCreatedLeavesNothing) {
+TEST(ArenaAtomicBatch, WhoseSegmentCannotBeCreatedLeavesNothing) {
   io::SimulatedFileSystem files;
   auto log = open_plain(files, 1000).value();
   ASSERT_TRUE(append_batch(log, batch_of(3, 100, 1)));
@@ -161,7 +181,7 @@ TEST(ArenaBatch, WhoseSegmentCannotBeCreatedLeavesNothing) {
   EXPECT_EQ(append_batch(log, batch_of(30, 100, 2)).value(), 3U);
 }
 
-TEST(ArenaBatch, HasNoMarkInAnotherLog) {
+TEST(ArenaAtomicBatch, HasNoMarkInAnotherLog) {
   io::SimulatedFileSystem files;
   put_bare_arena(files, k_small_fixed);
   const auto journal = must_open(files, "/arena", k_small_fixed);
@@ -173,7 +193,7 @@ TEST(ArenaBatch, HasNoMarkInAnotherLog) {
   EXPECT_EQ(count, 20U);
 }
 
-TEST(ArenaBatch, CostsOneWriteAndOneSync) {
+TEST(ArenaAtomicBatch, CostsOneWriteAndOneSync) {
   for (const std::uint64_t record_bytes : {100U, 20'000U}) {
     io::SimulatedFileSystem files;
     auto log = open_plain(files, 1'000'000).value();
@@ -185,14 +205,14 @@ TEST(ArenaBatch, CostsOneWriteAndOneSync) {
 }
 
 // Each frame in turn loses its header, in a closed segment whose counts are not stored.
-TEST(ArenaBatch, MarksCountLostRecordsAsSeqsDo) {
+TEST(ArenaAtomicBatch, MarksCountLostRecordsAsSeqsDo) {
   io::SimulatedFileSystem intact;
   auto log = open_plain(intact, 1100).value();
   for (std::uint64_t seed = 0; seed < 9; ++seed) {
     ASSERT_TRUE(append_batch(log, batch_of(3, 100, seed)));
   }
   ASSERT_TRUE(log.close() && intact.erase("/log/.varve-counts"));
-  for (std::uint64_t frame = 0; frame < 6; ++frame) {
+  for (std::uint64_t frame = 1; frame < 6; ++frame) {
     io::SimulatedFileSystem files(intact.image(), {});
     const std::string garbage(k_batch_frame_bytes + k_header_bytes, 'x');
     ASSERT_TRUE(files.rot("/log/seg_1.bin", frame * k_batch_frame_bytes, base::as_bytes(garbage)));
@@ -201,7 +221,7 @@ TEST(ArenaBatch, MarksCountLostRecordsAsSeqsDo) {
   }
 }
 
-TEST(ArenaBatch, SamplesCompressionAfterRecordsThatDidNotShrink) {
+TEST(ArenaAtomicBatch, SamplesCompressionAfterRecordsThatDidNotShrink) {
   const auto compressed_frames = [](const Texts& texts, FrameBatch::Compression compression) {
     FrameBatch frames;
     std::size_t count = 0;

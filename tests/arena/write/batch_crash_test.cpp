@@ -61,10 +61,24 @@ class BatchScript {
   }
 
  private:
+  // A new log and a truncation leave an empty segment without an end marker. If a batch loses its
+  // first sector there, that looks like damage.
+  static bool begins_with_zeros(io::SimulatedFileSystem& files) {
+    const StoreMap map = map_store(files, "/log").value();
+    const auto last = map.open_segment(map.segments.size() - 1).value();
+    return (map.segments.size() == 1 || !map.live_sub.empty()) &&
+           last->first_nonzero(0).value().value_or(0) >= k_header_bytes;
+  }
+
   // The log must be as after the last acknowledged step or the next, and the same for everyone.
   std::string problem_after(io::SimulatedFileSystem& files, std::size_t acknowledged) const {
     const std::array seen = {records_read(files), records_scanned(files),
                              records_scanned(files, true)};
+    // `repair` then recovers the log, where a salvage would keep the batch's intact records.
+    if (const Verified before = verify(files, "/log");
+        before.report.verdict > Verdict::torn && !begins_with_zeros(files)) {
+      return "taken for damage: " + before.words();
+    }
     auto log = open_plain(files, k_batch_segment_bytes);
     if (!log) {
       return "refused: " + log.error().text();

@@ -78,14 +78,13 @@ class HeartbeatLife final : public ProductLife {
       texts.push_back(std::format("order {:05}", ++orders_));
       texts.emplace_back(k_marker);
     }
-    std::vector<base::ByteSpan> payloads;
-    for (const std::string& text : texts) {
-      payloads.push_back(base::as_bytes(text));
-    }
-    std::uint64_t number =
-        must(open_writer()->append_numbered(payloads, arena::Durability::synced));
-    tell(std::format("{} from {}", texts.size(), number));
-    for (std::string& text : texts) {
+    // One at a time, so that a segment can end between an order and its marker.
+    const auto writer = open_writer();
+    const std::uint64_t first = must(writer->numbers()).end;
+    tell(std::format("{} from {}", texts.size(), first));
+    for (std::uint64_t number = first; std::string& text : texts) {
+      const base::ByteSpan payload = base::as_bytes(text);
+      must(writer->append_numbered({&payload, 1}, arena::Durability::synced));
       records_[number++] = std::move(text);
     }
   }

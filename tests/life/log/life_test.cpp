@@ -13,8 +13,12 @@ namespace {
 
 class LogLife final : public ProductLife {
  public:
-  LogLife(std::uint64_t seed, bool is_coincidence)
-      : ProductLife(seed), seed_(seed), is_coincidence_(is_coincidence) {}
+  enum class Kind : std::uint8_t { usual, divisible_batches, coincidence };
+
+  LogLife(std::uint64_t seed, Kind kind)
+      : ProductLife(seed), seed_(seed), is_coincidence_(kind == Kind::coincidence) {
+    now_.appends_atomically = kind != Kind::divisible_batches;
+  }
 
   std::vector<Step> steps() override {
     if (is_coincidence_) {
@@ -79,16 +83,33 @@ class LogLife final : public ProductLife {
 };
 
 LifePlan log_life_plan() {
-  return {.name = "log",
-          .make = [](std::uint64_t seed) { return std::make_unique<LogLife>(seed, false); },
-          .seeds = 180,
-          .steps = 100};
+  return {
+      .name = "log",
+      .make =
+          [](std::uint64_t seed) { return std::make_unique<LogLife>(seed, LogLife::Kind::usual); },
+      .seeds = 180,
+      .steps = 100};
 }
 const LifeRegistration k_log_life(log_life_plan());
 
+// Here a segment can end inside a batch, and no seq is a mark. Only a standalone log differs.
+LifePlan divisible_batches_plan() {
+  return {.name = "log with divisible batches",
+          .make =
+              [](std::uint64_t seed) {
+                return std::make_unique<LogLife>(seed, LogLife::Kind::divisible_batches);
+              },
+          .seeds = 20,
+          .steps = 100};
+}
+const LifeRegistration k_divisible_batches_life(divisible_batches_plan());
+
 LifePlan coincidences_plan() {
   return {.name = "log with a coincidence",
-          .make = [](std::uint64_t seed) { return std::make_unique<LogLife>(seed, true); },
+          .make =
+              [](std::uint64_t seed) {
+                return std::make_unique<LogLife>(seed, LogLife::Kind::coincidence);
+              },
           .seeds = 136,
           .steps = 1,
           .also = {"torn without a manifest", "records filled", "busy backup"}};
@@ -133,6 +154,8 @@ TEST(LogLife, KeepsTheRules) {
                "pruning after a repair without a loss"};
   run_lives(plan);
 }
+
+TEST(LogLife, KeepsThemWithDivisibleBatches) { run_lives(divisible_batches_plan()); }
 
 TEST(LogLife, KeepsThemThroughCoincidences) { run_lives(coincidences_plan()); }
 

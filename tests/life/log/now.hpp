@@ -110,6 +110,8 @@ struct LogNow {
   arena::JournalOptions options;
   LogModel model;
   LifeBackups nightly{life, "arena", k_log, 1};
+  // Otherwise a standalone log gets its batches as from `varve append` or release 0.9.
+  bool appends_atomically = true;
   bool may_lack_reserve = false;
   bool refuses_sync = false;
 };

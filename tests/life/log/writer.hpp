@@ -4,6 +4,7 @@
 
 #include <format>
 
+#include "arena/write/journal.hpp"
 #include "tests/life/log/consumer.hpp"
 #include "tests/life/log/readers.hpp"
 
@@ -69,13 +70,12 @@ class LogWriter {
       }
       payloads.push_back(base::as_bytes(log_.records[log_.end++] = std::move(payload)));
     }
-    if (options_.standalone) {
+    if (options_.standalone && now_.appends_atomically) {
       log_.batches[first] = log_.end;
     }
     const bool durable = !life_.one_in(5);
     life_.tell(std::format("{} to {}{}", first, log_.end - 1, durable ? "" : " unsynced"));
-    const auto appended = journal->append_numbered(
-        payloads, durable ? arena::Durability::synced : arena::Durability::written);
+    const auto appended = append_batch(payloads, durable);
     if (!now_.succeeded(appended)) {
       life_.note("append refused");
       return journal->poisoned() || life_.disk.died() ? lose_writer() : log_.cut_at(first);
@@ -188,6 +188,21 @@ class LogWriter {
   std::function<void()> settle;  // learns the outcome of a trim
 
  private:
+  Result<std::uint64_t> append_batch(std::span<const base::ByteSpan> payloads, bool durable) {
+    if (now_.appends_atomically) {
+      return journal->append_numbered(
+          payloads, durable ? arena::Durability::synced : arena::Durability::written);
+    }
+    arena::Journal::Impl& core = arena::Journal::Impl::of(*journal);
+    arena::FrameBatch frames;
+    for (const base::ByteSpan payload : payloads) {
+      VARVE_TRY(core.make_frame(payload, frames));
+    }
+    VARVE_ASSIGN(const arena::RecordNumbers before, core.numbers());
+    VARVE_TRY(core.append_frames(frames, durable));
+    return before.end;
+  }
+
   // The next record gets this number, although the model had later ones.
   void accept_end(std::uint64_t end) {
     VARVE_RULE(one_meaning, end <= log_.end, std::format("the log ends at record {}", end));

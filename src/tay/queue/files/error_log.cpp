@@ -22,6 +22,14 @@ constexpr std::size_t k_max_attempt_message_bytes = 1024;
 constexpr std::uint32_t k_max_error_entry_bytes = 32'768;
 constexpr std::size_t k_max_error_text_part_bytes = 8192;
 constexpr std::size_t k_error_part_bytes = std::size_t{1} << 20;
+// The counts fit in the processor's cache, and a search asks about every job.
+constexpr unsigned k_error_hash_bits = 17;
+
+std::size_t error_hash(const Id& id) {
+  constexpr std::uint64_t k_golden_ratio = 0x9e37'79b9'7f4a'7c15;
+  return (base::u64be(id.data()) ^ base::u64be(id.data() + 8)) * k_golden_ratio >>
+         (64 - k_error_hash_bits);
+}
 
 // The entry at the start of `bytes`, if there is one.
 std::optional<DecodedRecord> error_entry(ByteSpan bytes) {
@@ -74,28 +82,29 @@ Result<std::uint64_t> ErrorLog::scan(std::uint64_t offset, const Take& take) con
 
 void ErrorLog::index(const Key& key, std::uint64_t offset, std::size_t bytes) {
   Entry& entry = entries_[key];
+  if (key.second == NoteType::error && entry.bytes == 0) {
+    error_counts_.resize(std::size_t{1} << k_error_hash_bits);
+    ++error_counts_[error_hash(key.first)];
+  }
   live_bytes_ = live_bytes_ - entry.bytes + bytes;
   entry.offset[side_] = offset;
   entry.bytes = static_cast<std::uint32_t>(bytes);
-  if (key.second == NoteType::error) {
-    error_bytes_[key.first] = entry.bytes;
-  }
 }
 
 void ErrorLog::forget(const Id& id) {
+  drop({id, NoteType::error});
   for (auto next = entries_.lower_bound({id, NoteType::error});
        next != entries_.end() && next->first.first == id; next = entries_.erase(next)) {
     live_bytes_ -= next->second.bytes;
   }
-  error_bytes_.erase(id);
 }
 
 void ErrorLog::drop(const Key& key) {
   if (const auto entry = entries_.extract(key)) {
     live_bytes_ -= entry.mapped().bytes;
-  }
-  if (key.second == NoteType::error) {
-    error_bytes_.erase(key.first);
+    if (key.second == NoteType::error) {
+      --error_counts_[error_hash(key.first)];
+    }
   }
 }
 
@@ -156,8 +165,11 @@ std::vector<Id> ErrorLog::keys_of(NoteType type) const {
 }
 
 std::uint32_t ErrorLog::error_bytes(const Id& id) const {
-  const auto found = error_bytes_.find(id);
-  return found != error_bytes_.end() ? found->second : 0;
+  if (error_counts_.empty() || error_counts_[error_hash(id)] == 0) {
+    return 0;
+  }
+  const auto found = entries_.find({id, NoteType::error});
+  return found != entries_.end() ? found->second.bytes : 0;
 }
 
 std::optional<JobError> ErrorLog::find(const Id& id, std::uint64_t inserted_at) const {

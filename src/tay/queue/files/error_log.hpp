@@ -29,8 +29,6 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <string_view>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -61,7 +59,7 @@ class ErrorLog {
   // Indexes the file, if there is one and that has not been done; with `jobs`, only their entries.
   Result<void> load(const JobTable* jobs);
   std::optional<JobError> find(const Id& id, std::uint64_t inserted_at) const;
-  // The size of the entry that find() would read; 0 if there is none. Takes constant time.
+  // The size of the entry that find() would read; 0 if there is none. Quick for such a job.
   std::uint32_t error_bytes(const Id& id) const;
   // Cuts each text to 8 KiB, and replaces the bytes of one that is not UTF-8.
   Result<void> put(const Job& job, const JobError& error);
@@ -104,11 +102,6 @@ class ErrorLog {
     std::array<std::uint64_t, 2> offset{};  // [side_] in the file; the other in its copy
     std::uint32_t bytes = 0;
   };
-  struct IdHash {
-    std::size_t operator()(const Id& id) const {
-      return std::hash<std::string_view>()(base::as_text(id));
-    }
-  };
   using Take = std::function<void(std::uint64_t offset, ByteSpan frame, const Key& key)>;
   // Reads a part of the file from `offset`, and returns where the next part begins.
   Result<std::uint64_t> scan(std::uint64_t offset, const Take& take) const;
@@ -130,7 +123,8 @@ class ErrorLog {
   std::unique_ptr<io::File> file_;
   bool is_open_for_append_ = false;
   std::map<Key, Entry> entries_;
-  std::unordered_map<Id, std::uint32_t, IdHash> error_bytes_;  // of the entries of errors
+  // The number of errors for each hash of an id; empty before the first.
+  std::vector<std::uint32_t> error_counts_;
   std::size_t side_ = 0;
   std::uint64_t size_ = 0;
   std::uint64_t live_bytes_ = 0;

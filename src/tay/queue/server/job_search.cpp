@@ -19,7 +19,7 @@ namespace {
 
 // In the unit of JobSearch::advance(), which is about ten nanoseconds.
 constexpr std::uint64_t k_match_work = 4;
-constexpr std::uint64_t k_lookup_work = 2;  // of an id in a hash table
+constexpr std::uint64_t k_lookup_work = 2;  // of whether a job has an error
 constexpr std::uint64_t k_read_work = 256;  // and one for each byte that is searched
 // Each may have 24 bytes for every job.
 constexpr std::size_t k_max_paused_searches = 16;

@@ -2,6 +2,7 @@
 // The job queue on a Store v2, on the file system that holds TMPDIR (or /tmp): eight workers
 // and unsynced inserts compared with a queue in SQLite, compaction compared with a copy of the same
 // bytes, and the memory of a filled queue compared with the same queue reopened.
+// `--only "aged queue"` measures the searches of tay_aged_queue.hpp alone.
 #include <fcntl.h>
 #include <sqlite3.h>
 #include <sys/resource.h>
@@ -12,6 +13,7 @@
 #include <thread>
 
 #include "bench/harness.hpp"
+#include "bench/tay_aged_queue.hpp"
 #include "varve/tay.hpp"
 
 namespace {
@@ -316,6 +318,7 @@ int main(int argc, char** argv) {
   compare_inserts(runner, directory, "insert without a sync, batched", 50'000, k_batch_jobs);
   compare_queues(runner, directory);
   compare_compaction(runner, directory);
+  bench::compare_aged_queue(runner, directory);
   fs::remove_all(directory);
   return runner.finish();
 }

@@ -244,7 +244,7 @@ bool PositionReader::await_batch(const io::File& file, LogPlace place) {
         !is_frame_header(decode_header(header.data()), map_.geometry.segment_bytes)) {
       return false;
     }
-    if (wait_.count() > 0 &&
+    if (awaits_batch_ &&
         !await_committed_end(map_, {place.segment, place.offset + 1}, patience())) {
       awaited_in_vain_ = place;
     }
@@ -288,6 +288,7 @@ std::span<const Record> PositionReader::read_frames(Position from, std::uint64_t
   }
   bytes = std::min<std::uint64_t>(bytes, end_offset - from.offset);
   const auto records = frames_.read(*file, map_.geometry, {from, skip, limit, bytes, end_offset});
+  awaits_batch_ = awaits_batch_ && records.empty();
   batch_bytes_ = stored_bytes(records);
   frame_bytes_ = records.empty() ? 0 : batch_bytes_ / records.size();
   return records;

@@ -64,7 +64,10 @@ class PositionReader {
   // Applies ReaderOptions::durable to the records before `end`, which were just read.
   Result<void> settle(Position end);
   // How long the caller of the next reads is prepared to wait.
-  void set_wait(std::chrono::milliseconds wait) { wait_ = wait; }
+  void set_wait(std::chrono::milliseconds wait) {
+    wait_ = wait;
+    awaits_batch_ = wait.count() > 0;
+  }
   // Turns settle() and the rule for batches off: the writer itself decides which of its records a
   // read may return.
   void serve_writer() { is_of_writer_ = true; }
@@ -104,6 +107,7 @@ class PositionReader {
   FinishedEnd finished_;
   std::optional<LogPlace> awaited_in_vain_;  // the writer did not sync the frame there in time
   std::chrono::milliseconds wait_ = {};
+  bool awaits_batch_ = false;  // only until it has a record: a busy writer always has another batch
   bool is_of_writer_ = false;
   LeaseClock::time_point lease_end_;
   FrameReader frames_;

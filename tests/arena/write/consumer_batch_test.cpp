@@ -170,6 +170,22 @@ TEST_F(ArenaBatch, NoticesTheLossOfANewSegmentBehindAnother) {
   EXPECT_EQ(mailer_->read_batch(100).error().code, ErrorCode::damaged);
 }
 
+TEST_F(ArenaBatch, DoesNotWaitForEachAppendOfABusyWriter) {
+  ASSERT_TRUE(append(1, "in flight", false));
+  int polls = 0;
+  disk_.set_hook([&](const io::Call& call) {
+    if (call.kind != io::CallKind::read) {
+      return;
+    }
+    polls = call.path.ends_with("committed_end") ? polls + 1 : 0;
+    if (polls == 3) {
+      EXPECT_TRUE(journal_->sync() && append(1, "in flight", false));
+    }
+  });
+  EXPECT_LE(mailer_->read_batch(100, std::chrono::seconds(5)).value().size(), 2U);
+  disk_.set_hook(nullptr);
+}
+
 TEST_F(ArenaBatch, SyncsTheWritersRecordsOnce) {
   ASSERT_TRUE(append(1, "first") && take(*mailer_, 1).end == 1 && append(100, message_, false));
   EXPECT_EQ(calls_of(disk_, k_sync_calls, [&] { return read(100).end == 101; }), 1U);

@@ -126,7 +126,7 @@ class BackupFollower {
   BackupCost cost_since(const BackupCost& before) const {
     const BackupCost total = host_.spent();
     return {total.processor_time - before.processor_time,
-            total.written_bytes - before.written_bytes};
+            total.written_bytes - std::min(total.written_bytes, before.written_bytes)};
   }
 
   // A directory that is missing will be created in its parent.

@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <sys/resource.h>
 
+#include <fstream>
 #include <optional>
 #include <utility>
 
@@ -20,6 +21,20 @@ namespace varve::cli {
 
 namespace {
 
+// What the process has passed to write(). The count in `used` is the second choice, because it has
+// whole pages of the cache, which can be 2 MiB for one patched block.
+std::uint64_t bytes_written_so_far(const rusage& used) {
+  std::ifstream counters("/proc/self/io");
+  std::string name;
+  for (std::uint64_t count = 0; counters >> name >> count;) {
+    if (name == "wchar:") {
+      return count;
+    }
+  }
+  constexpr std::uint64_t k_accounted_block_bytes = 512;
+  return static_cast<std::uint64_t>(used.ru_oublock) * k_accounted_block_bytes;
+}
+
 class FollowingSession final : public store::FollowerHost {
  public:
   FollowingSession(Session& session, const Target& target, const store::BackupSeries& series)
@@ -34,12 +49,11 @@ class FollowingSession final : public store::FollowerHost {
   }
 
   store::BackupCost spent() override {
-    constexpr std::uint64_t k_accounted_block_bytes = 512;
     rusage used{};
     ::getrusage(RUSAGE_SELF, &used);
     return {std::chrono::seconds(used.ru_utime.tv_sec + used.ru_stime.tv_sec) +
                 std::chrono::microseconds(used.ru_utime.tv_usec + used.ru_stime.tv_usec),
-            static_cast<std::uint64_t>(used.ru_oublock) * k_accounted_block_bytes};
+            bytes_written_so_far(used)};
   }
 
   void report(const Result<WriteReport>& run, std::chrono::microseconds wait) override {

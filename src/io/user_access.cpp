@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "io/access.hpp"
+#include "io/disk_reserve.hpp"
 
 namespace varve::io {
 
@@ -76,6 +77,9 @@ bool grants_contents(const Directory& directory, const LocalAccount& account, st
            const bool is_directory = entry.identity.type == FileType::directory;
            if (!is_directory && entry.identity.type != FileType::regular) {
              return true;  // no store is read through a link
+           }
+           if (entry.name == k_reserve_name) {
+             return true;  // it has no data, and is private in any store
            }
            const auto access = access_of(directory, entry.name);
            if (!access) {  // a writer may have removed it

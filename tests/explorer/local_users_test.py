@@ -6,9 +6,9 @@ import json
 import os
 import pwd
 import re
-import shutil
 import signal
 import socket
+import struct
 import subprocess
 import tempfile
 import unittest
@@ -28,9 +28,12 @@ def connect(url, user):
     address = urllib.parse.urlsplit(url)
     os.seteuid(user)
     try:
-        return socket.create_connection((address.hostname, address.port), PATIENCE_S)
+        client = socket.socket(socket.AF_INET6 if ":" in address.hostname else socket.AF_INET)
     finally:
         os.seteuid(0)
+    client.settimeout(PATIENCE_S)
+    client.connect((address.hostname, address.port))
+    return client
 
 
 def ask(url, user, path, body=None, **headers):
@@ -93,10 +96,15 @@ class LocalUsers(unittest.TestCase):
         self.assertEqual(self.admitted(url), [0])
 
     def test_an_access_list_counts(self):
-        if not shutil.which("setfacl"):
-            self.skipTest("needs setfacl")
-        url = self.explore()
-        self.run_here("setfacl", "-R", "-m", f"u:{STRANGER}:rX", "jobs")
+        url, no_id = self.explore(), 2**32 - 1
+        # What `setfacl -m u:STRANGER:rx` stores: the owner, that user, the group, a mask, others.
+        entries = [(1, 7, no_id), (2, 5, STRANGER), (4, 0, no_id), (16, 5, no_id), (32, 0, no_id)]
+        value = struct.pack("<I", 2) + b"".join(struct.pack("<HHI", *entry) for entry in entries)
+        try:
+            for path in self.store, *self.store.rglob("*"):
+                os.setxattr(path, "system.posix_acl_access", value)
+        except OSError:
+            self.skipTest("needs a file system with access control lists")
         self.assertEqual(self.admitted(url), [0, OWNER, STRANGER])
 
     def test_a_refusal_says_what_to_do_and_the_monitors_stay_open(self):

@@ -145,7 +145,7 @@ TEST(BackupFollower, WithoutALimitEveryDayKeepsItsLastBackup) {
   store.series = {"/b", std::nullopt};
   for (int day = 0; day < 15; ++day) {
     store.back_up(24 * 60);
-    store.back_up(1);
+    store.back_up(0);
   }
   done(store.follow(3s, [&](auto) { store.write(1); }));
   std::vector<std::uint64_t> expected;
@@ -153,8 +153,7 @@ TEST(BackupFollower, WithoutALimitEveryDayKeepsItsLastBackup) {
     expected.push_back(2 * day);
   }
   expected.insert(expected.end(), {32, 33});
-  EXPECT_THAT(store.numbers(), ::testing::IsSupersetOf(expected));
-  EXPECT_LE(store.numbers().size(), expected.size() + 1);
+  EXPECT_EQ(store.numbers(), expected);
 }
 
 TEST(BackupFollower, ADamagedStoreIsCopiedEveryFiveMinutesUntilItIsReplaced) {
@@ -235,7 +234,8 @@ TEST(BackupPace, OnlyCostsThatALongerWaitWouldSaveCount) {
 TEST(BackupPrivacy, ABackupThatOthersCanReadSaysSo) {
   FollowedStore store("tay");
   const auto warning_of = [](const Result<WriteReport>& made) {
-    const Json* const said = done(made).detail.find("warning");
+    const WriteReport report = done(made);
+    const Json* const said = report.detail.find("warning");
     return said != nullptr ? *said->as_text() : "";
   };
   const auto back_up = [&] {

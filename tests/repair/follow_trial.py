@@ -27,7 +27,7 @@ PATIENCE_S = 60
 # The newest two, the last of the slot before, and one that waits for its removal.
 KEEP_LAST, MAX_BACKUPS = 2, 4
 MAX_VOLUME_BYTES = 200_000_000
-MAX_LOG_BYTES = 13_000_000
+MAX_LOG_BYTES = 25_000_000  # it gets 60 MB in ten minutes
 
 
 class Followed:
@@ -73,14 +73,20 @@ class Followed:
     def wipe_and_repair(self):
         """Returns the seconds of writes that are lost. The follower runs all the while."""
         with self.lock:
+            said_before = len(self.said.read_text())
             if self.store.is_dir():
                 shutil.rmtree(self.store)
             else:
                 self.store.unlink()
             with contextlib.suppress(Exception):  # it may notice that its store is gone
                 self.writer.close()
+            # No operator is faster than the run that has copied the store just before.
+            deadline = time.monotonic() + PATIENCE_S
+            while "No such file" not in self.said.read_text()[said_before:]:
+                self.test.assertLess(time.monotonic(), deadline, self.said.read_text())
+                time.sleep(0.05)
             done = self.test.varve("repair", self.store, "--backups", self.test.backups, "--yes",
-                                   expect=None)
+                                   "--discard-newer", expect=None)
             self.test.assertIn(done.returncode, (0, 1), done)
             newest = self.writer.newest()
             self.writer.open()
@@ -142,7 +148,9 @@ class FollowTrial(StoreTest):
 
     def assert_bounded(self):
         used = shutil.disk_usage(self.backups).used - self.overhead_bytes
-        log_bytes = sum(file.stat().st_blocks * 512 for file in (self.stores / "log").iterdir())
+        log = self.followed[0]
+        with log.lock:
+            log_bytes = sum(file.stat().st_blocks * 512 for file in log.store.rglob("*"))
         counts = [len(one.backups()) for one in self.followed]
         print(f"backups: {counts}, {used / 1e6:.0f} MB; the log has {log_bytes / 1e6:.1f} MB")
         self.assertLessEqual(max(counts), MAX_BACKUPS, os.listdir(self.backups))

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import varve
 
-ENTRY_BYTES = 1000
+EDIT_BYTES = 1000
+RECORD_BYTES = 5000
 BULK_BYTES = 50_000  # of each entry that gives a new store its size
 MARK = re.compile(r"mark(\d{12})")
 
@@ -55,14 +56,14 @@ class LogWriter(SteadyWriter):
 
     def open(self) -> None:
         self.log = varve.open_log(self.store)
-        self.kept = self.bulk_count * BULK_BYTES // ENTRY_BYTES
+        self.kept = self.bulk_count * BULK_BYTES // RECORD_BYTES
 
     def fill(self) -> None:
         for _ in range(self.kept // 1000):
-            self.log.append_batch([self.chance.randbytes(ENTRY_BYTES) for _ in range(1000)])
+            self.log.append_batch([self.chance.randbytes(RECORD_BYTES) for _ in range(1000)])
 
     def write(self, number: int) -> None:
-        last = self.log.append(mark(number).encode() + self.chance.randbytes(ENTRY_BYTES))
+        last = self.log.append(mark(number).encode() + self.chance.randbytes(RECORD_BYTES))
         if number % 20 == 0:
             self.log.drop_before(max(last - self.kept, 0))
 
@@ -105,7 +106,8 @@ class DocumentWriter(SteadyWriter):
             subprocess.run([self.program, "init", "--format", "kladde", self.store], check=True,
                            stdout=subprocess.DEVNULL)
         self.append = subprocess.Popen([self.program, "append", self.store, "--batch", "2"],
-                                       stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True)
+                                       stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
+                                       stderr=subprocess.PIPE, text=True)
 
     def put(self, entry: int, text: str) -> None:
         line = {"op": "write", "id": entry, "offset": 0, "bytes": {"$bytes": text}}
@@ -121,12 +123,12 @@ class DocumentWriter(SteadyWriter):
         self.open()
 
     def write(self, number: int) -> None:
-        self.put_noise(self.chance.randrange(self.bulk_count) + 2, ENTRY_BYTES)
+        self.put_noise(self.chance.randrange(self.bulk_count) + 2, EDIT_BYTES)
         self.put(1, mark(number))
 
     def close(self) -> None:
-        self.append.communicate()
-        assert self.append.returncode == 0
+        said = self.append.communicate()[1]
+        assert self.append.returncode == 0, said
 
 
 WRITERS = {"log": LogWriter, "queue": QueueWriter, "document": DocumentWriter}

@@ -8,8 +8,12 @@ const { chromium } = require("playwright-core");
 const patienceMs = 60e3;
 
 // Playwright drives a stock Firefox through WebDriver BiDi. Its later releases send a command that Firefox ESR 153 lacks.
-const launch = (executablePath) => (executablePath.includes("firefox")
-  ? require("playwright-esr").firefox.launch({ executablePath, channel: "moz-firefox" }) : chromium.launch({ executablePath }));
+const launch = (executablePath, downloadsPath) => (executablePath.includes("firefox")
+  ? require("playwright-esr").firefox.launch({ executablePath, downloadsPath, channel: "moz-firefox" })
+  : chromium.launch({ executablePath, downloadsPath }));
+
+// Before a screenshot in Firefox, Playwright adds the style `body {}`, which the page's policy blocks.
+const isAboutPlaywright = (error) => error.message.includes("sha256-YjaKGiklmzC6wjXA513HAMmzus8VE61XCOT+SmwNZWA=");
 
 // Repeats `check` until it stops throwing.
 async function eventually(check) {
@@ -76,4 +80,4 @@ async function contrast(page) {
   assert.deepStrictEqual(poor, [], page.url());
 }
 
-module.exports = { launch, eventually, explorerAt, settled, contrast };
+module.exports = { launch, isAboutPlaywright, eventually, explorerAt, settled, contrast };

@@ -8,7 +8,7 @@ const { once } = require("events");
 const fs = require("fs");
 const http = require("http");
 const path = require("path");
-const { contrast, launch, settled } = require("./checks.js");
+const { contrast, eventually, isAboutPlaywright, launch, settled } = require("./checks.js");
 const { explore, servedQueue, workplace } = require("./live.js");
 const [executablePath, directory, varve] = process.argv.slice(2);
 
@@ -16,6 +16,7 @@ const markup = "<img src=x><u>u</u>";
 const formula = '=SUM(1,2) "élection"';
 const looks = [[1280, "light"], [400, "dark"], ...(process.env.VARVE_ALL_SCREENSHOTS ? [[1280, "dark"], [400, "light"]] : [])];
 const place = workplace(varve);
+const downloads = `${place.cwd}/downloads`;
 
 const did = (letter) => `did:plc:${letter.repeat(24)}`;
 const collection = "app.bsky.feed.post";
@@ -181,10 +182,13 @@ async function useArchive(page) {
   await look(page, "search");
   assert.deepStrictEqual(await texts(), [formula, `ÉLECTION ${markup}`]);
   assert.deepStrictEqual(await page.locator(".post .chip").allTextContents(), ["hidden: takendown"]);
-  const [download] = await Promise.all([page.waitForEvent("download"), page.getByText("Download CSV").click()]);
+  await page.getByText("Download CSV").click();
   const read = "import csv, json; print(json.dumps(list(csv.DictReader(open(0, encoding='utf-8-sig')))))";
-  const rows = JSON.parse(execSync(`python3 -c "${read}"`, { input: fs.readFileSync(await download.path()) }));
-  assert.deepStrictEqual(rows.map((row) => [row.text, row.hidden]), [[`'${formula}`, "true"], [`ÉLECTION ${markup}`, "false"]]);
+  await eventually(() => { // Firefox does not report a download
+    const [file] = fs.globSync(`${downloads}/*`);
+    const rows = JSON.parse(execSync(`python3 -c "${read}"`, { input: fs.readFileSync(file) }));
+    assert.deepStrictEqual(rows.map((row) => [row.text, row.hidden]), [[`'${formula}`, "true"], [`ÉLECTION ${markup}`, "false"]]);
+  });
 
   await page.getByRole("link", { name: "Thread" }).last().click();
   assert.match(await look(page, "thread"), /@ada\.example\.net.*Who counts.*ÉLECTION.*Thanks.*SUM.*4 posts in all/s);
@@ -296,10 +300,10 @@ async function main() {
   };
   write();
   const url = await proxy(await explore(place, "feed", "jobs", "pantry", "log", "outbox", "moods"));
-  const browser = await launch(executablePath);
+  const browser = await launch(executablePath, downloads);
   const page = await browser.newPage({ reducedMotion: "reduce" });
   page.on("console", (message) => assert.fail(message.text()));
-  page.on("pageerror", assert.fail);
+  page.on("pageerror", (error) => assert(isAboutPlaywright(error), error));
   page.on("request", (request) => assert(request.url().startsWith(url), request.url()));
   await page.goto(url);
   await findPosts(page);

@@ -6,7 +6,7 @@
 const assert = require("assert");
 const path = require("path");
 const { setTimeout: sleep } = require("timers/promises");
-const { contrast, launch, settled } = require("./checks.js");
+const { contrast, isAboutPlaywright, launch, settled } = require("./checks.js");
 const [executablePath, directory, url] = process.argv.slice(2);
 
 const sizes = [
@@ -179,14 +179,14 @@ async function reach(page) {
     .filter((e) => e.checkVisibility() && !(e.textContent.trim() || e.getAttribute("aria-label") || e.labels?.length))
     .map((e) => e.outerHTML.slice(0, 100)));
   assert.deepStrictEqual(nameless, []);
-  await page.evaluate(() => document.activeElement.blur());
+  await page.focus("#skip"); // past the last element, Firefox would give the focus to its own toolbar
   const seen = new Set();
-  for (let i = 0; i < 14; i++) {
+  for (let i = 0; i < 14 && !(await page.locator("#panel :focus").count()); i++) {
     await page.keyboard.press("Tab");
     seen.add(await focused(page));
-    assert(await page.evaluate(() => document.activeElement === document.body ||
-      document.activeElement.matches(":focus-visible")), `focus is seen: ${[...seen].pop()}`);
+    assert(await page.evaluate(() => document.activeElement.matches(":focus-visible")), `focus is seen: ${[...seen].pop()}`);
   }
+  assert.strictEqual(await page.locator("#panel :focus").count(), 1, [...seen].join("\n"));
   assert([...seen].some((s) => s.includes("tab-")), [...seen].join("\n"));
   assert([...seen].some((s) => s.includes("theme")), [...seen].join("\n"));
 }
@@ -214,7 +214,9 @@ async function use(browser, size, store) {
   page.on("console", (message) => {
     if (!/status of (400|404|422)/.test(message.text())) complaints.push(message.text());
   });
-  page.on("pageerror", (error) => complaints.push(error.message));
+  page.on("pageerror", (error) => {
+    if (!isAboutPlaywright(error)) complaints.push(error.message);
+  });
   page.on("request", (request) => {
     if (!request.url().startsWith(url)) complaints.push(request.url());
   });

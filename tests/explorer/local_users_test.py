@@ -142,9 +142,9 @@ class LocalUsers(unittest.TestCase):
     def test_a_host_name_or_a_key_shares_it(self):
         url = self.explore("jobs", "--allow-host", "example.org")
         self.assertEqual(ask(url, STRANGER, "/api/stores", X_Forwarded_For="192.0.2.1")[0], 200)
-        (self.work / "key").write_text("a-key-of-some-length")
+        (self.work / "key").write_text("example-key")
         url = self.explore("jobs", "--bearer-key-file", "key")
-        self.assertEqual(ask(url, STRANGER, "/", Authorization="Bearer a-key-of-some-length")[0], 200)
+        self.assertEqual(ask(url, STRANGER, "/", Authorization="Bearer example-key")[0], 200)
 
     def test_an_address_beyond_loopback_shares_it(self):
         url = self.explore(listen="0.0.0.0:0").replace("0.0.0.0", "127.0.0.1")

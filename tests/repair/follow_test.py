@@ -40,7 +40,8 @@ class Follow(StoreTest):
         self.add("tay2", self.store, 1)
         self.await_record(1)
         follower.send_signal(signal.SIGTERM)
-        self.assertEqual((follower.communicate(timeout=PATIENCE_S)[1], follower.returncode), ("", 0))
+        complaints = follower.communicate(timeout=PATIENCE_S)[1]
+        self.assertEqual((complaints, follower.returncode), ("", 0))
         self.assertEqual(list(self.volume.glob("b/.*")), [])
 
     def test_wrong_usage_ends_it(self):
@@ -62,7 +63,8 @@ class Follow(StoreTest):
                 self.assertIsNone(follower.poll())
                 time.sleep(0.05)
             (self.volume / "ballast").unlink()
-            self.assertGreaterEqual(json.loads(follower.stdout.readline())["detail"]["interval_s"], 1)
+            report = json.loads(follower.stdout.readline())
+            self.assertGreaterEqual(report["detail"]["interval_s"], 1)
         said = follower.communicate(timeout=PATIENCE_S)[1]
         self.assertEqual(follower.returncode, 74)
         self.assertRegex(said, r"(?s)No space left.*succeed again.*mount its disk")

@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "engine/backup/backup_name.hpp"
+#include "store/backup/restore.hpp"
 #include "tay/queue/files/terms_file.hpp"
 #include "tests/backup/written_store.hpp"
 #include "tests/support.hpp"
@@ -87,6 +88,25 @@ TEST_P(OverlappingRuns, ARunThatIsOvertakenTwiceReportsTheLaterBackup) {
   ASSERT_EQ(rivals.size(), 2U);
   EXPECT_EQ(reported, rivals.back());
   EXPECT_THAT(store.numbers(), ::testing::ElementsAre(1, 2));
+}
+
+TEST_P(OverlappingRuns, ARestoreAtAnyMomentOfARunIsAnAcceptedLoss) {
+  bool has_intruded = true;
+  for (std::uint64_t call = 0; has_intruded && !HasFailure(); call += call_step()) {
+    SCOPED_TRACE(call);
+    WrittenStore store(GetParam());
+    store.write(2);
+    const std::string older = store.back_up();
+    store.write(2);
+    store.close();
+    has_intruded = back_up_with_intruder(store, call, [&] {
+      done(store::restore(formats(), store.disk, {older, store.k_path, true, store.request}));
+    });
+    const std::string newest = store.back_up();
+    for (const store::SeriesEntry& entry : done(store::list_series(store.disk, "/b"))) {
+      EXPECT_FALSE(store::has_unaccepted_loss(store.disk, entry, newest)) << entry.name;
+    }
+  }
 }
 
 TEST_P(OverlappingRuns, ABackupIsReadOnlyBeforeItHasAName) {

@@ -111,10 +111,13 @@ class SeriesBackup {
         former_origin_ = entry.origin;
       }
     }
-    run_.history =
-        model::read_history(run_.format.descriptor().entries, run_.files,
-                            run_.earlier.empty() ? origin_ : run_.earlier.front().origin);
+    run_.history = present_history();
     return {};
+  }
+
+  Result<model::StoreHistory> present_history() const {
+    return model::read_history(run_.format.descriptor().entries, run_.files,
+                               run_.earlier.empty() ? origin_ : run_.earlier.front().origin);
   }
 
   // Another host's store at the same path has none of this one's records.
@@ -179,6 +182,11 @@ class SeriesBackup {
         report.error().path = run_.series.directory;
       }
       return report;
+    }
+    // The copy may have the files from before a repair, but its catalogue the history after it.
+    if (const auto now = present_history();
+        now && run_.history && model::changes_between(*run_.history, *now).has_event) {
+      return fail(ErrorCode::locked, k_overtaken_reason, {});
     }
     SparedParts parts(
         run_.format, run_.files, run_.open_options(),

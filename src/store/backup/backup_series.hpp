@@ -15,7 +15,8 @@
 // Runs may overlap, and take no lock, so one that hangs delays no other. They have one rule: a copy
 // is published only under the number that was next when it began, so that a higher number always
 // means newer data. A run whose number was taken starts again, unless a run that started after it
-// has meanwhile made the backup that it was asked for.
+// has meanwhile made the backup that it was asked for. It also starts again if a repair has
+// replaced the store during its copy.
 #pragma once
 
 #include <chrono>

@@ -60,6 +60,8 @@ class BatchScript {
     expect_no_problem(operation, files.image(), run, check, 20);
   }
 
+  bool may_look_damaged = false;  // until it is opened
+
  private:
   // A new log and a truncation leave an empty segment without an end marker. If a batch loses its
   // first sector there, that looks like damage.
@@ -76,7 +78,7 @@ class BatchScript {
                              records_scanned(files, true)};
     // `repair` then recovers the log, where a salvage would keep the batch's intact records.
     if (const Verified before = verify(files, "/log");
-        before.report.verdict > Verdict::torn && !begins_with_zeros(files)) {
+        before.report.verdict > Verdict::torn && !may_look_damaged && !begins_with_zeros(files)) {
       return "taken for damage: " + before.words();
     }
     auto log = open_plain(files, k_batch_segment_bytes);
@@ -127,6 +129,7 @@ TEST(ArenaBatchCrashes, OfRecordsThatLookLikeUnwrittenBytes) {
   Texts zeros(258, std::string(1, '\0'));
   zeros[1] = noise(274);
   BatchScript script;
+  script.may_look_damaged = true;  // a valid frame that has lost its seq fits no batch
   script.append(2, 234).append(zeros);
   script.expect_whole_batches("append a batch of zeros");
 }

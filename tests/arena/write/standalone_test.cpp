@@ -152,7 +152,9 @@ TEST(ArenaFullDisk, NeverStopsAnOutboxFromDraining) {
 TEST(ArenaFullDisk, AStandaloneLogDropsWithoutAnyFreeBlock) {
   io::SimulatedFileSystem files(without_recording());
   auto journal = open_standalone(files, 3000).value();
-  ASSERT_TRUE(extend_log(*journal, 60));
+  for (int batch = 0; batch < 10; ++batch) {
+    ASSERT_TRUE(extend_log(*journal, 4));
+  }
   files.limit_space(0);
   for (std::uint64_t first = 1; first <= 30; ++first) {
     ASSERT_TRUE(journal->drop_before_number(first));

@@ -241,12 +241,14 @@ class RolledBackQueue(QueueTest):
             queue.schedule("report", "report", cron="0 9 1 1 *")
         self.assertIn("differs in 1 schedule", self.varve(*command))
 
-    def test_the_plan_has_the_command_that_shows_the_lost_schedules(self):
+    def test_the_plan_has_the_command_that_restores_the_lost_schedules(self):
         self.roll_back()
-        command = ("repair", "jobs", "--jobs-from", self.backup, "--json")
-        plan = json.loads(self.varve(*command, code=2))
-        (said,) = [one["message"] for one in plan["consequences"] if one.get("items") == ["report"]]
-        self.assertIn("0 8 1 1 *", self.varve(*shlex.split(said.split("`")[1])[1:]))
+        said = self.varve("repair", "jobs", "--jobs-from", self.backup, "--yes", code=1)
+        self.varve("backup", "jobs", "--into", "b", "--keep-last", 1)
+        self.varve("verify", "--max-age", "1h", "b")
+        command = re.search(r"`varve (job reschedule .*?)`", said)[1]
+        self.varve(*shlex.split(command.replace(" ID ", " report ")))
+        self.assertIn("0 8 1 1 *", self.varve("job", "schedules", "jobs"))
 
     def test_a_job_that_the_backup_has_forgotten_is_held(self):
         with self.open() as queue:
@@ -274,6 +276,7 @@ class RolledBackQueue(QueueTest):
         self.roll_back()
         self.varve("backup", "jobs", "--into", "b", "--keep-last", 1)
         self.check_joined(self.advice(0), {2, 4, 7, 8})
+        self.varve("job", "reschedule", "jobs", "report", "--from", self.backup)
         self.varve("backup", "jobs", "--into", "b", "--keep-last", 1)
         self.assertEqual(len(list(Path("b").glob("jobs-*"))), 1)
 
@@ -285,6 +288,7 @@ class RolledBackQueue(QueueTest):
         self.roll_back()
         self.assertIn("has lost", warning())
         self.varve(*self.advice(0), code=1)
+        self.varve("job", "reschedule", "jobs", "report", "--from", self.backup)
         self.assertEqual([warning() for _ in range(3)], [None] * 3)
         self.assertFalse(self.backup.exists())
 

@@ -109,13 +109,14 @@ Result<void> record_consent(const RepairSubject& store, const std::string& stage
   return store.files.check();  // the new store must not rest on a failed read either
 }
 
-// The joined queue has all that the store had, so it can lack only jobs of the backup whose ids it
-// uses itself. The operator has given those up.
+// The joined queue has all that the store had, so it can lack only schedules of the backup, and
+// jobs whose ids it uses itself. The operator has given those up.
 Result<void> record_joining(const RepairSubject& store, const std::string& staged,
                             StoreEvent& event) {
   const StoreBackup& backup = store.backups.front();
-  const bool has_all =
-      has_lost_records(store.format, store.files, staged, backup, store.open) == false;
+  const auto found = compare_copies(store.format, store.files, backup.path, staged, store.open,
+                                    {.replaced = true});
+  const bool has_all = found && *found != model::Succession::lost;
   event.loss = has_all ? StoreEvent::Loss::none : StoreEvent::Loss::unknown;
   event.base = backup.id;
   if (backup.id != 0) {

@@ -1,4 +1,4 @@
-life log
+life log with divisible batches
 seed 200676376
 operator repair
 shows limit: two mishaps

@@ -1,4 +1,4 @@
-life log
+life log with divisible batches
 seed 204263987
 operator repair
 0 append

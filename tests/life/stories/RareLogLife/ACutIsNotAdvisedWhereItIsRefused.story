@@ -14,7 +14,7 @@ shows damage
 10 harm: flipped bit in seg_0.bin
 11 crash: kill
 12 consume
-13 harm: missing file in format.json
+13 harm: missing file in .varve-counts
 14 append
 15 repair: salvage that keeps the numbers
 16 crash: power failure
@@ -47,11 +47,11 @@ shows damage
 43 read
 44 append
 45 read
-46 harm: zeroed sector in seg_3.bin
+46 harm: zeroed sector in seg_2.bin
 47 append
 48 append
 49 append
-50 harm: flipped bit in seg_0.bin
+50 harm: flipped bit in seg_2.bin
 51 drop
 52 append
 53 repair: salvage with new numbers

@@ -89,7 +89,7 @@ shows pruning after a repair without a loss
 87 fill or free
 88 consume
 89 drop
-90 harm
+90 harm: missing file in seg_0.bin
 91 harm
 92 append
 93 drop
@@ -99,4 +99,4 @@ shows pruning after a repair without a loss
 97 close
 98 fill or free
 99 close
-finish
+finish: salvage with new numbers

@@ -20,4 +20,4 @@ operator repair
 29 append
 30 harm: shortened file in seg_0.bin
 34 append
-finish: consent to unproven data; repair by fill; harmful repair; salvage that keeps the numbers
+finish: repair by salvage; harmful repair; salvage with new numbers

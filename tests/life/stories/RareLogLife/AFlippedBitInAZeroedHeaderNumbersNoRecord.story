@@ -30,9 +30,9 @@ shows zeroed sector
 29 truncate
 30 append
 31 append
-32 harm: unreadable sector in CURRENT
+32 harm: unreadable sector in format.json
 33 close
-34 repair: salvage with new numbers
+34 repair
 35 append
 36 append
 37 drop

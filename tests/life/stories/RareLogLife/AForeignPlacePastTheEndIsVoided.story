@@ -79,7 +79,7 @@ shows limit: dropped records return
 81 trouble the consumer: foreign place
 82 trouble the consumer: foreign place
 83 append
-85 harm: missing file in .varve-counts
+85 harm: missing file in format.json
 86 close
 87 append
 88 append

@@ -48,13 +48,13 @@ shows repair by restore
 51 drop
 52 append
 53 read
-54 harm: missing file in seg_1.bin
+54 harm: missing file in seg_0.bin
 55 repair: repair by salvage; harmful repair; salvage with new numbers
 56 fill or free
 57 append
 60 append
 61 refuse a sync
-62 harm: flipped bit in seg_4.bin
+62 harm: flipped bit in seg_0.bin
 63 crash: power failure
 64 drop
 65 append
@@ -74,7 +74,7 @@ shows repair by restore
 81 read
 82 close
 83 drop
-84 refuse a sync: sync refused; power failure
+84 refuse a sync
 85 append
 87 drop
 89 append

@@ -14,7 +14,7 @@ shows repair by restore
 10 append
 11 repair: repair by recover; harmful repair
 12 harm: zeroed sector in seg_0.bin
-13 repair: consent to unproven data; repair by fill; harmful repair; salvage with new numbers
+13 repair: consent to unproven data; repair by fill; harmful repair; records filled; salvage with new numbers
 14 append
 15 drop
 16 fill or free

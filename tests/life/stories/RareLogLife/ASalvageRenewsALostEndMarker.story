@@ -88,7 +88,7 @@ shows shortened file
 93 append
 95 close
 96 drop
-97 harm: flipped bit in seg_6.bin
+97 harm: flipped bit in seg_2.bin
 98 read
 99 append
 finish

@@ -1,4 +1,4 @@
-life log
+life log with divisible batches
 seed 11200072
 operator repair
 shows missing file
@@ -52,7 +52,7 @@ shows missing file
 48 read
 49 append
 50 append
-51 harm: shortened file in committed_end
+51 harm: shortened file in first_record
 52 fill or free
 53 append
 54 harm: flipped bit in .varve-counts

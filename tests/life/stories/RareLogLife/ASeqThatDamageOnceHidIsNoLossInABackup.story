@@ -1,4 +1,4 @@
-life log
+life log with divisible batches
 seed 11200120
 operator repair
 shows copy of damage
@@ -69,7 +69,7 @@ shows copy of damage
 75 drop
 76 append
 77 read
-78 harm: unreadable sector in committed_end
+78 harm: unreadable sector in .varve-counts
 81 repair: repair by salvage; harmful repair; salvage with new numbers
 82 drop
 83 close
@@ -78,7 +78,7 @@ shows copy of damage
 87 append
 88 append
 90 drop
-91 backup: copy
+91 backup
 92 append
 93 append
 94 truncate
@@ -86,5 +86,5 @@ shows copy of damage
 96 fill or free
 97 fill or free
 98 append
-99 harm
-finish
+99 harm: zeroed sector in seg_0.bin
+finish: repair by salvage; harmful repair; salvage with new numbers

@@ -90,4 +90,4 @@ shows zeroed sector
 97 append
 98 close
 99 drop
-finish: repair by fill; harmless repair; salvage that keeps the numbers
+finish

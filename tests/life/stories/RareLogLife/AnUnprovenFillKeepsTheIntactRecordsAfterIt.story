@@ -72,10 +72,10 @@ shows damage
 77 drop
 81 append
 82 append
-86 harm: shortened file in seg_0.bin
+86 harm: shortened file in seg_2.bin
 87 close
 89 crash: kill
-90 repair: recovered
+90 repair: salvage with new numbers
 91 append
 92 append
 93 close
@@ -85,7 +85,7 @@ shows damage
 97 append
 98 append
 99 crash: power failure
-finish
+finish: salvage with new numbers
 
 life log
 seed 910253
@@ -102,7 +102,7 @@ shows damage
 8 truncate
 9 append
 11 drop
-12 harm: missing file in format.json
+12 harm: missing file in .varve-counts
 13 repair
 14 truncate
 15 append
@@ -112,7 +112,7 @@ shows damage
 19 append
 20 append
 21 append
-22 harm: missing file in .varve-counts
+22 harm: missing file in format.json
 23 repair
 24 append
 25 close
@@ -140,12 +140,12 @@ shows damage
 50 truncate
 51 append
 52 repair: records filled; salvage with new numbers
-53 backup: copy
+53 backup
 54 append
 55 append
 56 append
 57 harm: emptied file in seg_0.bin
-58 harm: shortened file in CURRENT
+58 harm: shortened file in committed_end
 59 drop
 60 append
 61 append
@@ -154,7 +154,7 @@ shows damage
 64 drop
 65 append
 67 consume
-68 harm: missing file in committed_end
+68 harm: missing file in format.json
 69 harm: salvage with new numbers
 70 append
 71 append

@@ -9,4 +9,4 @@ operator repair
 12 append
 28 append
 29 harm: shortened file in seg_0.bin
-finish: consent to unproven data; repair by fill; harmful repair; unproven records of another history
+finish: repair by restore; harmful repair; restored

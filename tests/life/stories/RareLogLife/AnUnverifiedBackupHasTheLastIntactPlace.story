@@ -68,11 +68,11 @@ shows spared part
 65 consume
 66 read
 67 close
-68 repair: recovered
+68 repair: salvage with new numbers
 69 append
 70 append
 71 drop
-72 backup
+72 backup: copy
 73 drop
 74 crash: kill
 75 truncate

@@ -1,4 +1,4 @@
-life log
+life log with divisible batches
 seed 86000159
 operator repair
 shows repair by fill

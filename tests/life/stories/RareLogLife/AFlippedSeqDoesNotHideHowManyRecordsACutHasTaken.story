@@ -1,7 +1,6 @@
 life log
 seed 119979562
 operator repair
-shows known failure: seq that bridges a cut
 0 append
 12 harm: emptied file in seg_1.bin
 13 repair: repair by salvage; harmful repair; salvage with new numbers
@@ -11,5 +10,5 @@ shows known failure: seq that bridges a cut
 56 drop
 62 harm: shortened file in seg_0.bin
 63 append
-64 harm: flipped bit in seg_0.bin; ends at a known failure
-finish
+64 harm: flipped bit in seg_0.bin
+finish: repair by salvage; harmful repair; salvage with new numbers

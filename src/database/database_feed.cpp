@@ -76,7 +76,9 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       VARVE_TRY(has_other_news() ? commit({}) : share_session());
       has_waited = true;
     }
-    VARVE_TRY(has_waited ? commit({}) : Result<void>());  // for the labelers' cursors
+    if (has_waited) {
+      VARVE_TRY(commit({}));  // for the labelers' cursors
+    }
     return session_.followed.save_copy_if_due(true);
   }
 

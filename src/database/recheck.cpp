@@ -55,7 +55,10 @@ class TableRecheck {
           std::ranges::copy_if(some, std::back_inserter(doubted), [this](const SqlRow& one) {
             return plan_.doubted_rows.contains(one.key());
           });
-          return doubted.empty() ? Result<void>() : take(doubted);
+          if (!doubted.empty()) {
+            return take(doubted);
+          }
+          return {};
         },
         0));
     VARVE_TRY(write_rest());

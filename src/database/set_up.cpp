@@ -129,7 +129,9 @@ class DatabaseSetUp final : private FindingSink {
       }
       if (needs_[at] != Need::first_load) {
         VARVE_ASSIGN(const bool has_locked, make_view_consult_labels(table));
-        VARVE_TRY(has_locked ? release_readers() : Result<void>());
+        if (has_locked) {
+          VARVE_TRY(release_readers());
+        }
       }
     }
     return {};

@@ -311,8 +311,13 @@ void LabelStream::advance() {
   if (!connection_ && world_.steady_us() < next_connection_us_) {
     return;
   }
-  Result<void> followed = connection_ ? Result<void>() : connect();
-  followed = followed ? receive() : followed;
+  Result<void> followed;
+  if (!connection_) {
+    followed = connect();
+  }
+  if (followed) {
+    followed = receive();
+  }
   if (is_closing_) {
     return;
   }

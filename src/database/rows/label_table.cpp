@@ -160,7 +160,10 @@ Result<void> LabelTable::remove_expired(LabelSource* clock) {
   }
   const std::int64_t now_us =
       clock != nullptr ? clock->now_us() : io::system_environment().now_us();
-  return *first_us <= now_us ? remove("expires_at <= " + time(now_us)) : Result<void>();
+  if (*first_us <= now_us) {
+    return remove("expires_at <= " + time(now_us));
+  }
+  return {};
 }
 
 }  // namespace varve::database

@@ -85,7 +85,10 @@ Result<LabelNote> read_label_note(const io::Directory& directory,
         note.state[entry[0]] = entry[1];
       }
     }
-    return visit ? visit(rows_in_label_line((*json)["rows"])) : Result<void>();
+    if (visit) {
+      return visit(rows_in_label_line((*json)["rows"]));
+    }
+    return {};
   };
   VARVE_ASSIGN(const bool is_complete, visit_label_lines(**file, take));
   note.is_damaged = !note.is_newer && (note.is_damaged || !has_ended || !is_complete);

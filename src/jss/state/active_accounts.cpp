@@ -114,7 +114,10 @@ void HiddenAccounts::collect(const Batch& log) {
 
 Result<void> HiddenAccounts::read_skipped(StoreView& view, const ScanRequest& request) {
   const auto skipped = std::exchange(skipped_, std::nullopt);
-  return skipped ? read(view, request, skipped->first, skipped->last) : Result<void>();
+  if (skipped) {
+    return read(view, request, skipped->first, skipped->last);
+  }
+  return {};
 }
 
 Result<void> HiddenAccounts::read(StoreView& view, const ScanRequest& request,
@@ -162,8 +165,10 @@ Result<void> HiddenAccounts::read_indexed(StoreView& view, Archive& archive,
       range.first = header.max_seq + 1;
     }
   }
-  return has_unread_blocks && range.first <= range.last ? read_blocks(view, request, range)
-                                                        : Result<void>();
+  if (has_unread_blocks && range.first <= range.last) {
+    return read_blocks(view, request, range);
+  }
+  return {};
 }
 
 Result<void> HiddenAccounts::read_blocks(StoreView& view, const ScanRequest& request,

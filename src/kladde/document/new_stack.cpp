@@ -61,7 +61,10 @@ Result<void> run_on_new_stack(const std::function<void()>& step) {
   if (thrown) {
     std::rethrow_exception(thrown);
   }
-  return has_stack ? Result<void>() : fail_errno(ENOMEM, "start thread", "");
+  if (!has_stack) {
+    return fail_errno(ENOMEM, "start thread", "");
+  }
+  return {};
 }
 
 Result<void> encode_on_new_stack(Output& out, Encoder value) {

@@ -129,7 +129,10 @@ Result<void> commit_in_bulk(StoreCore& store, TransactionBody& body,
     });
   }
   VARVE_TRY(outcome);
-  return store.syncs_each_commit() ? store.sync_commits() : Result<void>();
+  if (store.syncs_each_commit()) {
+    return store.sync_commits();
+  }
+  return {};
 }
 
 }  // namespace varve::kladde

@@ -364,7 +364,10 @@ Result<void> StoreCore::commit(const TransactionBody& body) {
   }
   VARVE_TRY(make_room(body));
   VARVE_TRY(append(body));
-  return syncs_each_commit() ? sync_commits() : Result<void>();
+  if (syncs_each_commit()) {
+    return sync_commits();
+  }
+  return {};
 }
 
 Result<void> Store::commit(const Transaction& transaction) {

@@ -32,8 +32,10 @@ inline Finding beyond_salvage(Finding finding) {
 // Whatever the verdict, a salvage may recover more than the format shows.
 inline bool hides_records(const Finding& finding) {
   return finding.severity != Severity::note &&
-         base::lists_word("other-slot-invalid corrupt-transaction store_v2_requires_v2_recovery",
-                          finding.code);
+         base::lists_word(
+             "other-slot-invalid corrupt-transaction partial-last-page "
+             "store_v2_requires_v2_recovery",
+             finding.code);
 }
 
 }  // namespace varve::model

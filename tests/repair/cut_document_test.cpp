@@ -105,5 +105,17 @@ TEST_P(CutDocument, LosesNoMoreThanOneWithZeros) {
   }
 }
 
+using CutJournal = CutDocument;
+INSTANTIATE_TEST_SUITE_P(, CutJournal, ::testing::Values(BookUse{0, true}),
+                         [](const auto&) { return "0Flushes"; });
+
+TEST_P(CutJournal, KeepsTheTransactionsOfItsPartialPage) {
+  const std::size_t end = base::as_text(intact).find_last_not_of('\0') + 1;
+  constexpr std::size_t k_cut_bytes = 40;  // a sync marker, and the end of one transaction
+  const Repaired cut = repair_with_end(intact.size() - end + k_cut_bytes, true);
+  EXPECT_EQ(cut.lost, 1U);
+  EXPECT_TRUE(model::has_effect(cut.report.consequences, "changes_undone"));
+}
+
 }  // namespace
 }  // namespace varve::test

@@ -543,9 +543,12 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
         SalvageReport report;
         report.path = path;
         report.format = "kladde";
-        // Readers have shown an older state.
-        report.verdict =
-            source.has_transactions_in_partial_page ? Verdict::damaged : verified.verdict;
+        report.verdict = verified.verdict;
+        if (source.has_transactions_in_partial_page) {
+          sink.add(aside(Severity::warning, word::partial_page,
+                         source.stored_bytes - source.stored_bytes % k_page_bytes,
+                         "the partial last page has transactions, which only a salvage reads"));
+        }
         std::uint64_t first_epoch = 0;
         if (output != nullptr) {
           VARVE_ASSIGN(first_epoch, first_epoch_of_copy(files, source, request, report));

@@ -80,7 +80,8 @@ class Control:
         starts = not self._command.is_successor
         self._declaration(starts)  # so that one which cannot be sent is refused without a server
         connection, tasks = self._connect(timeout), self._app._tasks
-        for part in itertools.batched(self._app._policies.items(), _POLICIES_PER_REQUEST):
+        for part in itertools.batched(self._app._policies.items(), _POLICIES_PER_REQUEST,
+                                      strict=False):
             try:
                 ask("the queues", "set_policies",
                     policies=[{"queue": name, "policy": policy} for name, policy in part])

@@ -50,7 +50,7 @@ class ExploredStore {
     bool needs_asking = false;                  // large: a check is begun only if asked for
   };
   // The check, begun if there is none yet and the store is not too large to be read unasked; a
-  // small store that changed is checked again, and so is a broken one, which may have been repaired.
+  // small store that changed is checked again, as is a broken one, which may be repaired by now.
   CheckState check();
   // Begins a check, unless one runs.
   void begin_check();

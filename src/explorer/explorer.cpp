@@ -23,7 +23,8 @@ constexpr std::size_t k_longest_id = 64;
 constexpr std::pair<std::string_view, StoreDocument*> k_documents[] = {
     {"record", record_document},     {"explain", explain_document}, {"stats", stats_document},
     {"jobs", jobs_document},         {"table", table_document},     {"accounts", accounts_document},
-    {"activity", activity_document}, {"tables", tables_document}, {"fate", fate_document}, {"outline", outline_document}};
+    {"activity", activity_document}, {"tables", tables_document},   {"fate", fate_document},
+    {"outline", outline_document}};
 
 // The store's name or the last component of its path, of characters that need no escape anywhere;
 // different for each store.

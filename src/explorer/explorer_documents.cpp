@@ -77,6 +77,13 @@ Result<Json> browse_jobs(const ExploredStore& store, io::FileSystem& files,
 
 }  // namespace
 
+Result<void> require_archive(const ExploredStore& store) {
+  if (store.format().descriptor().typed_tables.open == nullptr) {
+    return fail(ErrorCode::unsupported, reasons::k_not_offered, "the store is not an archive");
+  }
+  return {};
+}
+
 Result<Json> jobs_document(const ExploredStore& store, io::FileSystem& files,
                            const HttpRequest& request) {
   model::JobBrowsing browsing;

@@ -101,7 +101,9 @@ Json place_on_map(const UnitIndex& index, const Finding& finding) {
     return {};
   }
   // A file that is too short has its fault past its end.
-  return Json::object().set("file", file->name).set("offset", std::min(finding.offset, file->bytes - 1));
+  return Json::object()
+      .set("file", file->name)
+      .set("offset", std::min(finding.offset, file->bytes - 1));
 }
 
 }  // namespace

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The findings of one answer. Where a command would refuse an incomplete answer
-// (store/complete_scan.hpp), the explorer shows the rows that exist, and says why they are in doubt.
+// (store/complete_scan.hpp), the explorer shows the rows, and says why they are in doubt.
 #pragma once
 
 #include <map>

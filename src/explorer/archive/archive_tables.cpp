@@ -13,7 +13,6 @@
 #include <unordered_map>
 #include <utility>
 
-#include "base/reasons.hpp"
 #include "base/words.hpp"
 #include "engine/batch_slice.hpp"
 #include "explorer/explorer_documents.hpp"
@@ -376,13 +375,6 @@ bool may_be_recorded(const ExploredStore& store, io::FileSystem& files,
 }
 
 }  // namespace
-
-Result<void> require_archive(const ExploredStore& store) {
-  if (store.format().descriptor().typed_tables.open == nullptr) {
-    return fail(ErrorCode::unsupported, reasons::k_not_offered, "the store is not an archive");
-  }
-  return {};
-}
 
 Result<Json> table_document(const ExploredStore& store, io::FileSystem& files,
                             const HttpRequest& request) {

@@ -6,7 +6,6 @@
 #include "explorer/explorer_documents.hpp"
 #include "explorer/read_findings.hpp"
 #include "http/parameters.hpp"
-#include "store/get.hpp"
 
 namespace varve::serve {
 
@@ -19,7 +18,7 @@ Result<Json> fate_document(const ExploredStore& store, io::FileSystem& files,
   }
   VARVE_ASSIGN(const auto archive, store.open(files));
   ReadFindings findings(ReadFindings::Rows::live);
-  const auto found = store::get(*archive, uri, {PayloadForm::none, true, {}}, findings);
+  const auto found = archive->get(uri, {PayloadForm::none, true, {}}, findings);
   if (!found && found.error().reason == reasons::k_not_found) {
     return findings.added_to(Json::object().set("fate", "unknown"));
   }

@@ -27,7 +27,7 @@ PATIENCE_S = 60
 # The newest two, the last of the slot before, and one that waits for its removal.
 KEEP_LAST, MAX_BACKUPS = 2, 4
 MAX_VOLUME_BYTES = 200_000_000
-MAX_LOG_BYTES = 25_000_000  # it gets 60 MB in ten minutes
+MAX_LOG_BYTES = 35_000_000  # with what XFS allocates ahead; it gets 60 MB in ten minutes
 
 
 class Followed:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""A repair names the schedules and policies that only a backup has, and its commands restore them."""
+"""A repair names the schedules and policies that only a backup has, and how to restore them."""
 
 import datetime
 import json
@@ -27,7 +27,8 @@ class LostSettings(RepairTest):
                        overlap="queue")
 
     def schedules(self):
-        listed = map(json.loads, self.varve("job", "schedules", "jobs", "--json").stdout.splitlines())
+        lines = self.varve("job", "schedules", "jobs", "--json").stdout.splitlines()
+        listed = map(json.loads, lines)
         return [{key: value for key, value in one.items() if key != "revision"} for one in listed]
 
     def policies(self):
@@ -40,7 +41,8 @@ class LostSettings(RepairTest):
                                 .replace(b"feed.poll", b"?" * 9))
 
     def commands_in(self, lines):
-        found = re.findall(r"varve (job (?:reschedule|policy|pause) jobs [^`&\n]+)", "\n".join(lines))
+        found = re.findall(r"varve (job (?:reschedule|policy|pause) jobs [^`&\n]+)",
+                           "\n".join(lines))
         return [shlex.split(one) for one in found]
 
     def reschedule_as_told(self, lines, *ids):

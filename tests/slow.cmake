@@ -40,7 +40,7 @@ string(JOIN "|" varve_self_scaling_tests
 string(JOIN "|" varve_shrunk_tests
   "^arena.Arena(Crashes.EveryOne|Outbox.EveryCrash|Outbox.MatchesAModel|ShortSegments.MatchAModel)"
   "^arena.ArenaCompaction(.AChain|Crashes.EveryFailingCall|Live.NothingAcknowledged)"
-  "^arena.(ProveRun.StopsInFront|TailScan.EqualWordsAreLinear|PlainLogCrashes)"
+  "^arena.(ProveRun.StopsInFront|TailScan.EqualWordsAreLinear|PlainLogCrashes|ArenaBatchCrashes)"
   "^cli.*(KilledExport|InterruptedExport|KilledSqliteExport|SqliteExportOnAFullDisk)"
   "^cli.All/ReplacingCommand.SurvivesAKill"
   "^damage.*(/Interleaving|/LiveStore.NoLook|/RandomFill)"

@@ -30,6 +30,7 @@ class BatchFollower : public ScratchHandler {
   }
 
   bool is_open() const { return awaited_ != 0; }
+  bool would_open(const FrameHeader& next) const { return is_mark_of(next.seq, seqs_.last + 1); }
   // The last frame, if its seq is neither the expected count nor a mark for it.
   const std::optional<PlannedFrame>& odd_last() const { return odd_last_; }
   // The result if the batch of the last frame is unfinished.
@@ -123,7 +124,11 @@ Result<BatchTail> scan_batches(const SegmentRun& run, const SegmentImage& image,
   if (const auto& odd = follower.odd_last(); odd && !has_marker && !is_unfinished) {
     VARVE_ASSIGN(is_unfinished, may_end_in_seq(image, *odd));
   }
-  return is_unfinished ? follower.without_last_batch(end) : BatchTail{end, end.offset};
+  if (is_unfinished) {
+    return follower.without_last_batch(end);
+  }
+  const bool ends_at_mark = end.kind == UnitKind::invalid && follower.would_open(end.header);
+  return BatchTail{.end = end, .finished_end = end.offset, .ends_at_mark = ends_at_mark};
 }
 
 }  // namespace varve::arena

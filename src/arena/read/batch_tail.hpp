@@ -17,6 +17,7 @@ struct BatchTail {
   std::uint64_t finished_end = 0;
   std::uint64_t unfinished_frames = 0;
   std::uint32_t first_count = 0;  // of those frames
+  bool ends_at_mark = false;      // there are none, but the bad frame at `end` begins a batch
 
   bool is_unfinished() const { return unfinished_frames != 0; }
 };

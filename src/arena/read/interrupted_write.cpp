@@ -78,7 +78,7 @@ Result<bool> is_one_batch(const SegmentImage& image, const BatchTail& tail) {
     }
     VARVE_TRY(next);
     if (!*next) {
-      return tail.is_unfinished() || members.has_later_frames();
+      return tail.is_unfinished() || tail.ends_at_mark || members.has_later_frames();
     }
     at = (*next)->offset;
   }

@@ -57,7 +57,21 @@ class BatchScript {
     const auto check = [this](io::SimulatedFileSystem& disk, const Claim& claim) {
       return problem_after(disk, claim.owed());
     };
-    expect_no_problem(operation, files.image(), run, check, 20);
+    // Each state is read in five ways, so the suite samples; VARVE_CRASH_CANDIDATES takes more.
+    io::CrashOptions crash_limits;
+    crash_limits.max_candidates = varve::test::small_run() ? 200 : 500;
+    const CrashOutcome crashes = every_crash(files.image(), run, check, crash_limits);
+    EXPECT_EQ(crashes.problems, 0U) << crashes.first_problem;
+    EXPECT_GT(crashes.report.states, 20U);
+    CallOptions call_limits = call_options();
+    call_limits.calls = k_sync_calls | io::mask_of(io::CallKind::write) |
+                        io::mask_of(io::CallKind::open) | io::mask_of(io::CallKind::truncate);
+    call_limits.crash_candidates = 2;
+    const CallOutcome calls = every_call(files.image(), run, check, call_limits);
+    EXPECT_EQ(calls.problems, 0U) << calls.first_problem;
+    const std::string writer = "arena: atomic batches";
+    EXPECT_TRUE(varve::test::publish_row(writer, operation, crashes));
+    EXPECT_TRUE(varve::test::publish_row(writer, operation, calls));
   }
 
   bool may_look_damaged = false;  // until it is opened
@@ -148,8 +162,11 @@ TEST(ArenaBatchCrashes, WhileOpeningCutsABatch) {
     const auto run = [](io::SimulatedFileSystem& disk, Promises&) {
       std::ignore = open_plain(disk, k_batch_segment_bytes);
     };
-    const auto check = [&](io::SimulatedFileSystem& disk, const Claim&) -> std::string {
-      if (records_read(disk) != 1 || records_scanned(disk) != 1) {
+    const auto check = [&](io::SimulatedFileSystem& disk, const Claim& claim) -> std::string {
+      // A short write and then a power failure can clear a part of a sector, which is damage.
+      const Scanned scanned = scan(*open_view(disk, "/log"));
+      const bool is_damage = claim.power_cut && scanned.verdict == Verdict::damaged;
+      if (records_read(disk) != 1 || (scanned.lines.size() != 1 && !is_damage)) {
         return "a reader sees the batch";
       }
       auto reopened = open_plain(disk, k_batch_segment_bytes);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/reasons.hpp"
+#include "base/words.hpp"
 #include "encoders/report_json.hpp"
 #include "explorer/record_pages.hpp"
 #include "http/parameters.hpp"
@@ -75,6 +76,18 @@ Result<Json> browse_jobs(const ExploredStore& store, io::FileSystem& files,
   return Json::raw(found.text());
 }
 
+Result<void> check_job_states(const Format& format, const std::vector<std::string>& states) {
+  for (const FilterSpec& filter : format.filters()) {
+    const auto is_choice = [&](const std::string& state) {
+      return base::lists_word(filter.choices, state);
+    };
+    if (filter.name == "state" && !std::ranges::all_of(states, is_choice)) {
+      return bad_parameter("state", "must be one of: " + std::string(filter.choices));
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<void> require_archive(const ExploredStore& store) {
@@ -92,6 +105,7 @@ Result<Json> jobs_document(const ExploredStore& store, io::FileSystem& files,
       (name == "state" ? browsing.filter.states : browsing.filter.queues).push_back(value);
     }
   }
+  VARVE_TRY(check_job_states(store.format(), browsing.filter.states));
   VARVE_ASSIGN(browsing.filter.worker, text_parameter(request, "task", k_longest_name));
   VARVE_ASSIGN(browsing.filter.id, text_parameter(request, "id", k_longest_name));
   if (!browsing.filter.id.empty()) {

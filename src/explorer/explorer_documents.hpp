@@ -30,7 +30,7 @@ Result<Json> findings_document(const CheckResult& result, const HttpRequest& req
 using StoreDocument = Result<Json>(const ExploredStore& store, io::FileSystem& files,
                                    const HttpRequest& request);
 StoreDocument record_document, explain_document, stats_document;
-StoreDocument jobs_document;  // of a queue
+StoreDocument jobs_document;     // of a queue
 StoreDocument outline_document;  // of a document
 StoreDocument tables_document, table_document, accounts_document, fate_document,
     activity_document;  // of an archive

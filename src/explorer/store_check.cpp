@@ -2,6 +2,7 @@
 #include "explorer/store_check.hpp"
 #include "base/checksum.hpp"
 #include "base/format.hpp"
+#include "base/reasons.hpp"
 #include "base/start_thread.hpp"
 #include "store/backup/backup_directory.hpp"
 
@@ -15,6 +16,7 @@ namespace {
 
 // 32 MiB of index; a store of a gigabyte rarely has so many units.
 constexpr std::size_t k_most_units = 2'000'000;
+constexpr int k_max_repeated_checks = 3;
 
 // Tells how far the rows are, and ends the walk when the check is called off.
 class ProgressSink final : public ExplainSink {
@@ -36,6 +38,11 @@ class ProgressSink final : public ExplainSink {
   std::function<void(std::uint64_t)> progress_;
   std::uint64_t done_ = 0;
 };
+
+// Retention or a compaction has removed a file during the check, which is no fault of the store.
+bool is_overtaken(const CheckResult& result) {
+  return result.error && result.error->reason == reasons::k_changed_while_reading;
+}
 
 std::string outcome_of_check(const CheckResult& result) {
   std::string text(to_text(result.report.verdict));
@@ -85,6 +92,11 @@ void StoreCheck::run(std::string generation) {
   result->begun = std::chrono::steady_clock::now();
   try {
     verify(*result);
+    for (int i = 0; i < k_max_repeated_checks && is_overtaken(*result) && !sign_->raised(); ++i) {
+      result->error.reset();
+      result->findings = FindingList();
+      verify(*result);
+    }
     result->elapsed_s =
         std::chrono::duration<double>(std::chrono::steady_clock::now() - result->begun).count() +
         1e-6;

@@ -99,7 +99,8 @@ void add_facts(const ListedJob& job, JobStory& story) {
   Facts& facts = story.facts;
   add_time_facts(job, story);
   if (story.is_postponed) {
-    facts.push_back({"postponed", {"its last run did not fail, and used no attempt"}});
+    facts.push_back(
+        {"postponed", {"its last run did not fail, so the next one has the same attempt"}});
   }
   if (notes.runs && *notes.runs != story.attempt) {
     facts.push_back({"runs", {std::to_string(*notes.runs)}});

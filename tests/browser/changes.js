@@ -77,7 +77,7 @@ async function deletedPosts({ page, open }, store) {
   await page.getByRole("link", { name: "The deletion" }).click();
   await page.locator("pre.json", { hasText: '"kind": "delete"' }).waitFor();
   assert.match(await open(thread), /The thread's first post was deleted.*A reply/);
-  assert.match(await open(`${store}/content?${new URLSearchParams({ q: uriOf(root) })}`), /This post was deleted/);
+  assert.match(await open(`${store}/content?${new URLSearchParams({ q: uriOf(root) })}`), /This post was deleted(?!.*No posts match)/);
   assert.doesNotMatch(await open(`${store}/content`), /draft|Regretted|Do not publish/);
 }
 

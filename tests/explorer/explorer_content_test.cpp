@@ -195,6 +195,7 @@ TEST_F(ExplorerContent, AQueueLooksTheSameFromItsServerAsFromItsLog) {
     EXPECT_EQ(told.at("/summary/failures/0/counts/cancelled"), "1");
     EXPECT_EQ(get("jobs", {{"state", "completed"}}).at("/jobs/matches"), "1");
     EXPECT_EQ(get("jobs", {{"state", "lost"}}).status, 400);
+    EXPECT_TRUE(get("jobs", {{"state", "lost"}}).at("/message").contains("discarded"));
     EXPECT_EQ(
         get("record", {{"key", told.at("/summary/failures/0/id")}}).at("/queue/jobs/jobs/0/args"),
         job.args_json);

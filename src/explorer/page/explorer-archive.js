@@ -98,6 +98,7 @@ class Reader {
   accounts = new Map();
   notices = new Map();
   doubts = new Set();
+  hasDeletedPost = false;
   next = {};
   words = [];
   olderPosts = new Map(); // by URI: the rows of a lookup, which has at most one
@@ -168,7 +169,9 @@ class Reader {
     const wanted = new Map([[thread, "The thread's first post"], [uri ?? this.context.parameters.post, "This post"]]);
     for (const [one, what] of wanted) {
       if (!one || this.notices.has(one) || this.has(one) || this.olderPosts.get(one)?.length) continue;
-      this.notices.set(one, el("div", {}, (await fateOf(this.context, one, what)).news));
+      const { news } = await fateOf(this.context, one, what);
+      this.notices.set(one, el("div", {}, news));
+      this.hasDeletedPost ||= news.length > 0;
     }
   }
 
@@ -260,6 +263,7 @@ async function showRows(context, list) {
     const known = JSON.stringify([reader.notices.size, reader.doubts.size, ...reader.accounts]);
     if (before === 0 && !context.kept.scrolled) body.querySelector('.post[aria-current="true"]')?.scrollIntoView({ block: "center" });
     await reader.readFates();
+    if (reader.hasDeletedPost && reader.rows.length === 0) status.textContent = "";
     await reader.readAccounts(before);
     if (known !== JSON.stringify([reader.notices.size, reader.doubts.size, ...reader.accounts])) draw();
   };

@@ -36,7 +36,7 @@ function verdictCard(context, check) {
     el("strong", {}, report.verdict),
     el("p", {}, check.changed
       ? "The store has changed since it was checked; this result may be out of date. "
-      : sentences[report.verdict] + " ",
+      : `${check.error ? `The check could not finish: ${check.error.message}.` : sentences[report.verdict]} `,
       el("span", { class: "soft" },
         `Checked ${bytesText(counts.bytes)} in ${counted(counts.units, "unit")}: ` +
         `${counted(report.intact.records, "record")} intact` +

@@ -267,13 +267,11 @@ Result<void> Journal::Impl::check_sizes(const Item& item) const {
   const std::uint64_t bytes = item.frames.bytes().size();
   const std::uint64_t segment_bytes = map.geometry.segment_bytes;
   if (item.is_atomic && bytes + k_header_bytes > segment_bytes) {
-    auto error = fail(ErrorCode::invalid_argument, "batch-size",
-                      base::format("a batch must fit into one segment of {} bytes; nothing was "
-                                   "appended: divide it into smaller batches",
-                                   segment_bytes),
-                      path);
-    error.error().actual = Number::decimal(bytes + k_header_bytes);
-    return error;
+    return fail(ErrorCode::invalid_argument, "batch-size",
+                base::format("a batch must fit into one segment of {} bytes; nothing was "
+                             "appended: divide it into smaller batches",
+                             segment_bytes),
+                path);
   }
   for (std::size_t at = 0; bytes - at > segment_bytes; at += item.frames.frame_at(at).size()) {
     if (item.frames.frame_at(at).size() > segment_bytes) {
@@ -333,6 +331,9 @@ Result<std::vector<Position>> Journal::Impl::append_all(
             .positions = positions};
   for (const base::ByteSpan payload : payload_list) {
     VARVE_TRY(make_frame(payload, frames));
+    if (item.is_atomic) {
+      VARVE_TRY(check_sizes(item));  // before a batch that is far too large has taken the memory
+    }
   }
   VARVE_TRY(submit(item));
   return positions;

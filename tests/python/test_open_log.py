@@ -140,7 +140,8 @@ class OpenLog(WithLog):
 
     def test_a_drop_frees_segments_that_were_read(self):
         with varve.open_log(self.path) as log:
-            log.append_batch(os.urandom(1 << 20) for _ in range(9))
+            for _ in range(9):
+                log.append(os.urandom(1 << 20))
             log.read(0)
             log.drop_before(9)
             files = [os.path.realpath(link) for link in glob.glob("/proc/self/fd/*")]

@@ -32,7 +32,8 @@ class Consumers(QueueTest):
     def outbox(self, payloads, places, dropped=0):
         shutil.rmtree("outbox", ignore_errors=True)
         with create_short("outbox", segment_bytes=4000) as log:
-            log.append_batch(payloads)
+            for payload in payloads:  # a batch would stay in one segment
+                log.append(payload)
             for place in places:
                 with varve.Consumer("outbox", str(place)) as consumer:
                     if place:

@@ -141,7 +141,8 @@ std::optional<serve::HttpResponse> screen_user(const serve::HttpRequest& request
   }
   const std::string message = base::format(
       "user {} has no access to this queue; run the client as the queue's user, or start `varve "
-      "job serve` with --socket PATH --socket-mode 660 and add this user to the socket's group",
+      "job serve` with --socket PATH --socket-mode 660 and add this user to the socket's group in "
+      "the user database (usermod -aG); a group that only the client's process has does not count",
       io::user_name(*request.user));
   return refusal_of(refuse(k_forbidden_user, message).error());
 }

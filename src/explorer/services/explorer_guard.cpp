@@ -51,10 +51,11 @@ std::optional<std::string> explorer_refusal(const HttpRequest& request,
           stores, [&](const ServedStore& store) { return can_read_store(*request.user, store); })) {
     return std::nullopt;
   }
+  const std::string name = io::user_name(*request.user);
   return refusal(
       base::format("the explorer answers only users who can read the files of all its stores, and "
-                   "user {} cannot",
-                   io::user_name(*request.user)));
+                   "user {} cannot with the groups that `id {}` lists",
+                   name, name));
 }
 
 }  // namespace varve::serve

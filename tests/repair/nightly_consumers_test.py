@@ -69,6 +69,29 @@ class Consumers(Routine):
         self.assertEqual(varve.repair("wal", "b")["consequences"], [])
         self.assertNotIn("missed", self.varve("backup", "wal", "--into", "b", "--json"))
 
+    def test_later_backups_do_not_forget_the_consumers_of_a_deleted_directory(self):
+        monitor = ("verify", "--max-age", "1h", "b")
+        self.take("audit", 10)
+        kept = self.night()
+        shutil.rmtree("wal/consumers")
+        for _ in range(3):
+            self.night("--keep-last", 1)
+        self.assertIn(kept.name, self.varve(*monitor, code=2))
+        self.assertIn("again at record 10", self.register_again())
+        self.night("--keep-last", 1)
+        self.varve(*monitor)
+
+    def test_the_backup_with_records_that_such_a_consumer_has_missed_stays(self):
+        self.take("audit", 10)
+        kept = self.night()
+        shutil.rmtree("wal/consumers")
+        self.night("--keep-last", 1)
+        self.log.drop_before(30)
+        varve.Consumer("wal", "audit").close()
+        for _ in range(2):
+            self.night("--keep-last", 1)
+        self.assertIn(kept.name, self.varve("verify", "--max-age", "1h", "b", code=2))
+
     def test_truncations_since_the_backup_lower_such_a_place(self):
         for cuts, place in (([20], 20), ([20, 25], 0)):
             with self.subTest(cuts):

@@ -32,6 +32,8 @@ struct BackupFacts {
   bool part_is_missing = false;  // from the store, which `verify` cannot show
   // That part is a list of gaps, without which a lost record can pass for a compacted one.
   bool part_lists_gaps = false;
+  // That part is a consumer's place. Nothing keeps the log from dropping what it has not taken.
+  bool part_is_of_consumer = false;
   std::string lost_key = {};  // a key file that the store lacks, and that it is the last to have
   // It is the newest verified backup that has no data of a later release, and later ones have some.
   bool is_last_understood = false;
@@ -60,7 +62,8 @@ constexpr bool is_held(BackupFate fate, const BackupFacts& facts) {
                                 facts.succession == model::Succession::lost;
   return is_of_lost_store || fate == BackupFate::last_copy ||
          fate == BackupFate::before_replacement ||
-         (fate == BackupFate::last_intact && facts.part_lists_gaps) ||
+         (fate == BackupFate::last_intact &&
+          (facts.part_lists_gaps || facts.part_is_of_consumer)) ||
          (facts.held && (fate == BackupFate::in_use || fate == BackupFate::unchecked));
 }
 

@@ -11,6 +11,7 @@
 #include "base/format.hpp"
 #include "engine/backup/continuation.hpp"
 #include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/intent.hpp"
 #include "engine/backup/shared_history.hpp"
 #include "engine/function_sink.hpp"
 #include "io/small_file.hpp"
@@ -408,6 +409,26 @@ Result<void> SeriesSurvey::examine(std::size_t index, std::span<const std::strin
   return compare_intact(index, newest_, run_.history, before_removal);
 }
 
+// Only the store itself shows whether a consumer was removed on purpose, or its files were deleted.
+void SeriesSurvey::find_lost_consumer(std::size_t index) {
+  const auto changes =
+      model::intent_changes(run_.format, run_.files, copy_in(run_.earlier[index].name), run_.path);
+  const auto lost = std::ranges::find(changes, true, &model::IntentChange::is_lost);
+  if (lost == changes.end()) {
+    return;
+  }
+  // After a replacement of the store, its records decide, and a repair does not register it either.
+  const auto then = recorded_history(place_of(run_.earlier[index].name));
+  if (then && run_.history &&
+      model::changes_between(*then, *run_.history).may_have_lost_records()) {
+    return;
+  }
+  BackupFacts& facts = facts_[index];
+  facts.intact_part = "place of the consumer " + lost->name;
+  facts.part_is_missing = true;
+  facts.part_is_of_consumer = true;
+}
+
 std::vector<BackupFate> SeriesSurvey::survey(std::optional<std::uint64_t> keep_last,
                                              SparedParts& parts) {
   mark_last_understood();
@@ -436,6 +457,13 @@ std::vector<BackupFate> SeriesSurvey::survey(std::optional<std::uint64_t> keep_l
     if (const auto found = parts.add_older(copy_in(run_.earlier[i].name), facts_[i]); !found) {
       facts_[i].use = BackupFacts::Use::unknown;
       surveyed_[i].error = found.error();
+    }
+  }
+  // A backup before the last may have consumers that were removed, unless it is held.
+  const auto last = std::ranges::find(facts_, true, &BackupFacts::verified);
+  for (std::size_t i = 0; i < facts_.size(); ++i) {
+    if (facts_[i].verified && (facts_[i].held || &facts_[i] == &*last)) {
+      find_lost_consumer(i);
     }
   }
   return plan_pruning(facts_, keep_last);

@@ -66,6 +66,7 @@ class SeriesSurvey {
   Result<void> compare_intact(std::size_t index, const std::string& later,
                               const Result<model::StoreHistory>& now, bool before_removal);
   Result<void> require_intact(const std::string& place);
+  void find_lost_consumer(std::size_t index);
   bool was_just_restored(std::size_t index) const;
   bool was_checked(const std::string& name) const;
   Result<void> examine(std::size_t index, std::span<const std::string> verified, bool is_due,

@@ -19,6 +19,7 @@
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
 #include "model/effect.hpp"
+#include "store/backup/backup_series.hpp"
 #include "store/repair/backup_warnings.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/salvaged_backup.hpp"
@@ -57,9 +58,22 @@ Result<std::string> new_place_text(const RepairSubject& store, const RepairPlan&
   return base::format("at record {}, from its place in the backup", place);
 }
 
+// The backup that pruning keeps for consumers which the store has lost, or else the newest.
+const StoreBackup* backup_with_consumers(const RepairSubject& store) {
+  const StoreBackup* const newest = store.newest_good_backup();
+  const auto kept = std::ranges::find_if(store.backups, [&store](const StoreBackup& one) {
+    return one.may_be_chosen() && !one.changes.may_have_lost_records() &&
+           store.files.inner().identity_of(io::join(one.place, k_hold_name)) &&
+           std::ranges::any_of(
+               model::intent_changes(store.format, store.files, one.path, store.path),
+               &model::IntentChange::is_lost);
+  });
+  return newest != nullptr && kept != store.backups.end() ? &*kept : newest;
+}
+
 // Until they are registered again, the writer may drop records that they have not taken.
 Result<void> plan_lost_consumers(const RepairSubject& store, RepairPlan& plan) {
-  const StoreBackup* const newest = store.newest_good_backup();
+  const StoreBackup* const newest = backup_with_consumers(store);
   if (newest == nullptr) {
     return {};
   }

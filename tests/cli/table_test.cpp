@@ -100,7 +100,7 @@ TEST(CommandTable, CompletionsParseAndComplete) {
   EXPECT_EQ(complete("varve cat --pay"), "--payload\n");
   EXPECT_EQ(complete("varve cat --payload s"), "sha256\n");
   EXPECT_EQ(complete("varve cat --format b"), "bare\n");
-  EXPECT_EQ(complete("varve job re"), "retry\nrelease\nresume\n");
+  EXPECT_EQ(complete("varve job re"), "retry\nrelease\nresume\nreschedule\n");
   EXPECT_EQ(complete("varve job list jobs --s"), "--state\n");
   EXPECT_EQ(complete("varve job serve jobs --socket-"), "--socket-mode\n");
   EXPECT_EQ(complete("varve help exit"), "exit-codes\n");

@@ -36,7 +36,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"get", "number output payload root allow-gap json force passphrase-file"},
     {"info", "json full passphrase-file"},
     {"job",
-     "worker args queue state error held dry-run long limit rate concurrency create socket drain "
+     "worker args queue state error held dry-run long limit rate concurrency from create socket "
      "backlog-bytes http metrics json"},
     {"job serve",
      "socket socket-mode http drain metrics create "

@@ -153,7 +153,8 @@ Result<void> complete_last_page(io::FileSystem& files, const std::string& path,
                                 SalvageSource& source) {
   VARVE_ASSIGN(const io::FileIdentity identity, source.stored->identity());
   source.stored_bytes = identity.size_bytes;
-  if (identity.size_bytes % k_page_bytes != 0) {
+  // A part of the first header leads to nothing that could be kept.
+  if (identity.size_bytes > k_page_bytes && identity.size_bytes % k_page_bytes != 0) {
     VARVE_ASSIGN(auto file, CorrectedFile::reopen(files, path, *source.stored));
     file->completes_page = true;
     source.file = file.get();

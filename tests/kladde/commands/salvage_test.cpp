@@ -54,13 +54,16 @@ TEST_F(KladdeSalvage, TheWorldThatWasChosen) {
   EXPECT_EQ(look_at(kladde(), files, "/new").state,
             look_at(kladde(), files, "/store", {{{"world", "older"}}}).state);
 
-  for (const char* hurt : {"edge/b16-leaf-bit", "edge/b23-ref-past-end"}) {
+  // A data page past the end is lost like a corrupt one, and leaves the table intact.
+  for (const auto& [hurt, is_table_whole] :
+       {std::pair("edge/b16-leaf-bit", false), std::pair("edge/b23-ref-past-end", true)}) {
     must(files.erase("/new"));
     must(files.erase("/new.lost+found"));
     must(files.put("/store", base::as_bytes(fixture_bytes(hurt))));
     const Salvaged newer = salvage({{"world", "newer"}});
     EXPECT_TRUE(says(newer, R"("world":"newer")")) << hurt;
-    EXPECT_TRUE(says(newer, R"("table_whole":false)")) << hurt;
+    EXPECT_EQ(says(newer, R"("table_whole":true)"), is_table_whole) << hurt;
+    EXPECT_FALSE(newer.report.consequences.empty()) << hurt;
   }
 }
 

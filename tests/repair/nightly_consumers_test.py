@@ -77,7 +77,9 @@ class Consumers(Routine):
         for _ in range(3):
             self.night("--keep-last", 1)
         self.assertIn(kept.name, self.varve(*monitor, code=2))
-        self.assertIn("again at record 10", self.register_again())
+        plan = self.register_again()
+        self.assertIn("again at record 10", plan)
+        self.assertNotIn("--restore", plan)
         self.night("--keep-last", 1)
         self.varve(*monitor)
 
@@ -88,6 +90,7 @@ class Consumers(Routine):
         self.night("--keep-last", 1)
         self.log.drop_before(30)
         varve.Consumer("wal", "audit").close()
+        os.utime("wal/consumers/audit.registered", (2**32, 2**32))  # the clock is coarse
         for _ in range(2):
             self.night("--keep-last", 1)
         self.assertIn(kept.name, self.varve("verify", "--max-age", "1h", "b", code=2))

@@ -411,19 +411,26 @@ Result<void> SeriesSurvey::examine(std::size_t index, std::span<const std::strin
 
 // Only the store itself shows whether a consumer was removed on purpose, or its files were deleted.
 void SeriesSurvey::find_lost_consumer(std::size_t index) {
-  const auto changes =
-      model::intent_changes(run_.format, run_.files, copy_in(run_.earlier[index].name), run_.path);
+  const std::string& name = run_.earlier[index].name;
+  // After a replacement of the store, its records decide, and a repair registers no consumer.
+  const auto then = recorded_history(place_of(name));
+  const model::Changes since =
+      then && run_.history ? model::changes_between(*then, *run_.history) : model::Changes();
+  if (since.may_have_lost_records()) {
+    return;
+  }
+  const auto changes = model::intent_changes(run_.format, run_.files, copy_in(name), run_.path);
+  BackupFacts& facts = facts_[index];
+  // One that has registered again may have missed records which the log has dropped meanwhile.
+  // The files that a repair has copied only look like that.
+  if (facts.held && !since.has_event && facts.succession == model::Succession::contained &&
+      std::ranges::any_of(changes, &model::IntentChange::is_registered_again)) {
+    facts.succession = model::Succession::undecided;
+  }
   const auto lost = std::ranges::find(changes, true, &model::IntentChange::is_lost);
   if (lost == changes.end()) {
     return;
   }
-  // After a replacement of the store, its records decide, and a repair does not register it either.
-  const auto then = recorded_history(place_of(run_.earlier[index].name));
-  if (then && run_.history &&
-      model::changes_between(*then, *run_.history).may_have_lost_records()) {
-    return;
-  }
-  BackupFacts& facts = facts_[index];
   facts.intact_part = "place of the consumer " + lost->name;
   facts.part_is_missing = true;
   facts.part_is_of_consumer = true;

@@ -96,7 +96,9 @@ void warn_of_earlier_loss(const RepairSubject& store, const model::StoreHistory&
     const Succession least = changes.has_lossy_event ? Succession::renumbered : Succession::lost;
     const bool has_more =
         found && (may_hide_loss ? *found != Succession::contained : *found >= least);
-    const bool is_kept = is_held && is_healthy;
+    const bool is_kept_for_consumers =
+        !plan.lost_consumers.empty() && backup.path == plan.places_from;  // the plan says so
+    const bool is_kept = is_held && is_healthy && !is_kept_for_consumers;
     if (!has_more && !is_kept) {
       continue;
     }

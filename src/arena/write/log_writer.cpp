@@ -9,6 +9,7 @@
 #include "arena/codec/manifest.hpp"
 #include "base/endian.hpp"
 #include "io/concurrent_sync.hpp"
+#include "io/join.hpp"
 #include "io/lacks_descriptors.hpp"
 #include "io/take_after.hpp"
 #include "io/watched_file.hpp"
@@ -319,6 +320,14 @@ Result<LogPlace> LogWriter::add_batch(FrameBatch& frames) {
   if (must_end_early(bytes) || bytes + k_header_bytes > geometry_.segment_bytes - end().offset) {
     // If a power failure loses the batch's first sector, zeros there would look like damage.
     VARVE_TRY(roll_over(bytes, NewSegment::marker));
+  }
+  // Without the note, which a failed write has removed, opening would keep a part of the batch.
+  if (!committed_end_ && !poisoned_) {
+    VARVE_TRY(create_committed_end());
+    if (!committed_end_) {
+      return fail(ErrorCode::io, "write", "a batch needs this file, which cannot be written",
+                  io::join(directory_->path(), k_committed_end_name));
+    }
   }
   return guarded([&]() -> Result<LogPlace> {
     const LogPlace place = end();

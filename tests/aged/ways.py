@@ -62,7 +62,7 @@ def lookup(model):
     face = "log" if model.kind in ("log", "recording") else "state"
     rows = expected_lines(model, face)
     index = len(rows) // 2
-    key = {"log": lambda: index, "queue": lambda: rows[index]["job_id"],
+    key = {"log": lambda: list(model.records)[index], "queue": lambda: rows[index]["job_id"],
            "recording": lambda: rows[index]["seq"], "document": lambda: rows[index]["id"]}
 
     def check(document):

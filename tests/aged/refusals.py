@@ -12,7 +12,7 @@ NO_STORE = ("torture", "help", "completions", "man")
 REMOTE = "served web bucket offsite"
 LOCAL = "closed running read-only backup"
 JOB_CHANGES = ("job.add job.retry job.cancel job.release job.pause job.resume job.unschedule "
-               "job.policy.set")
+               "job.reschedule job.policy.set")
 QUEUE_OWNERS = "job.serve python.jobs c.jobs"
 LOG_CALLS = "*.reader *.consumer *.log"
 # These need the store's lock.

@@ -230,6 +230,16 @@ def unschedule(at):
     check(at.path, at.model)
 
 
+@way("job.reschedule", writes=True)
+def reschedule(at):
+    command = "job", "reschedule", at.path, "varve.tasks:shop.tidy", "--from", at.path
+    varve(*command)  # it is active, so this changes nothing
+    unschedule(at)
+    varve(*command)
+    at.model.tidies = True
+    check(at.path, at.model)
+
+
 @way("job.serve", writes=True)
 def serve(at):
     socket = pathlib.Path("jobs.sock").resolve()

@@ -247,7 +247,8 @@ TEST_P(Pruning, AFailedCheckKeepsTheBackupForThatNight) {
     const std::string good = trial.night(2);
     trial.restore(old);
     // Only the reads of the verification and the comparison fail, which follow the copy.
-    trial.files.set_hook([&, renames = 0](const io::Call& made) mutable {
+    int renames = 0;  // not in the hook, which is copied for each call
+    trial.files.set_hook([&](const io::Call& made) {
       if (made.kind == io::CallKind::rename && ++renames == 1) {
         trial.files.set_fault(io::Fault{call * stride, io::FaultKind::io_error, false,
                                         io::mask_of(io::CallKind::read)});

@@ -10,6 +10,7 @@
 #include "jss/codec/names.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "model/consequences.hpp"
+#include "model/cursor.hpp"
 #include "store/backup/backup_series.hpp"
 #include "store/backup/restore.hpp"
 #include "tests/repair/fill_stores.hpp"
@@ -47,6 +48,14 @@ class ReusingNights : public FillStore {
     done(writer->close());
   }
   void compact() { done(jss::compact(disk, k_path, {.threads = 1})); }
+  // Removes the oldest segment as a recorder's retention does.
+  void expire_segment() {
+    const auto view = done(format.open(disk, k_path, {}));
+    const model::SegmentBounds oldest = done(model::read_extent(*view)).segments.front();
+    done(jss::record_removed_segment(*done(disk.open_directory(k_path)), {oldest.id, oldest.last},
+                                     name(oldest.id)));
+    done(disk.erase(own(oldest.id)));
+  }
   static std::string name(std::uint64_t number) { return *jss::segment_name(number); }
   static std::string own(std::uint64_t number) { return io::join(k_path, name(number)); }
   std::string copied(std::uint64_t number) const { return latest + "/store/" + name(number); }
@@ -122,7 +131,7 @@ TEST_F(ReuseCompacted, SevenNightsOfAWeekEachAddAFifthAtMost) {
         }
         week.record(200, deletes);
         if (day >= 7) {
-          done(week.disk.erase(own(2 * (day - 7) + half)));
+          week.expire_segment();
         }
       }
       if (day < 6) {

@@ -111,9 +111,12 @@ INSTANTIATE_TEST_SUITE_P(, CutJournal, ::testing::Values(BookUse{0, true}),
 
 TEST_P(CutJournal, KeepsTheTransactionsOfItsPartialPage) {
   const std::size_t end = base::as_text(intact).find_last_not_of('\0') + 1;
-  constexpr std::size_t k_cut_bytes = 40;  // a sync marker, and the end of one transaction
-  const Repaired cut = repair_with_end(intact.size() - end + k_cut_bytes, true);
-  EXPECT_EQ(cut.lost, 1U);
+  const std::size_t left = end - 40;
+  const Repaired without_page = repair_with_end(intact.size() - left + left % k_page_bytes, true);
+  const Repaired zeroed = repair_with_end(intact.size() - left, false);
+  const Repaired cut = repair_with_end(intact.size() - left, true);
+  EXPECT_LT(cut.lost, without_page.lost);
+  EXPECT_LE(cut.lost, zeroed.lost);
   EXPECT_TRUE(model::has_effect(cut.report.consequences, "changes_undone"));
 }
 

@@ -110,8 +110,9 @@ TEST(FewDescriptorsAtANewSegment, RefuseALogsWholeBatch) {
 
 TEST(FewDescriptorsForARead, AreReportedAsSuchAndNotAsDamage) {
   const ScratchDirectory scratch;
+  // A writer would read its own record from memory.
+  ASSERT_TRUE(Log::open(scratch / "log").value().append("first"));
   Log log = Log::open(scratch / "log").value();
-  ASSERT_TRUE(log.append("first"));
   Log::Reader reader = Log::Reader::open(scratch / "log").value();
   {
     const DescriptorShortage shortage(0);

@@ -47,7 +47,7 @@ def whole(at, row):
     """A page omits large payloads, which `record` has."""
     if "cut_from_bytes" not in row:
         return row["record"]
-    return api(at, "record", key=row["record"]["frame"])["document"]
+    return api(at, "record", key=f"@{row['record']['at']['global']}")["document"]
 
 
 @way("explorer.records")
@@ -152,6 +152,35 @@ def accounts(at):
                if event.get("kind") == "identity"}
     found = api(at, "accounts", did=list(handles)[:20] or "did:web:a")["accounts"]
     same({one["did"]: one["handle"] for one in found}, dict(list(handles.items())[:20]))
+
+
+@way("explorer.fate")
+def fate(at):
+    same(api(at, "fate", uri="at://did:web:a/app.bsky.feed.post/a")["fate"], "unknown")
+    shown = dict(posts(at.model))
+    stored = posts(at.model, include_hidden=True)
+    for uri, _ in stored[::len(stored) // 4]:
+        found = api(at, "fate", uri=uri)
+        same((found["fate"], found["doubts"]), ("live" if uri in shown else "hidden", []))
+
+
+def outlined_value(at, path, node):
+    """Opens every branch, as a person could."""
+    if "bytes" in node:
+        return api(at, "record", key=path, typed=1)["document"]["resolved"]
+    if "json" in node:
+        return json.loads(node["json"])
+    entries = node.get("entries", [])
+    while len(entries) < int(node["size"]):
+        entries += api(at, "outline", path=path, start=len(entries))["outline"]["entries"]
+    values = {step: outlined_value(at, f"{path}/{step.replace('~', '~0').replace('/', '~1')}", one)
+              for step, one in entries}
+    return list(values.values()) if node["list"] else values
+
+
+@way("explorer.outline")
+def outline(at):
+    same(outlined_value(at, "", api(at, "outline")["outline"]), at.model.value)
 
 
 @way("explorer.activity")

@@ -124,8 +124,10 @@ void expect_same_check(serve::Explorer& explorer, const std::string& id, const F
     simdjson::dom::element element;
     ASSERT_EQ(told.json.at_pointer("/findings/" + std::to_string(i)).get(element),
               simdjson::SUCCESS);
-    EXPECT_EQ(simdjson::minify(element),
-              minified(output::finding_json(findings.findings()[i]).text(true)));
+    // Only the page needs a finding's place on the map.
+    Json expected = output::finding_json(findings.findings()[i]);
+    expected.set("place", Json::raw(told.at("/findings/" + std::to_string(i) + "/place")));
+    EXPECT_EQ(simdjson::minify(element), minified(expected.text(true)));
   }
   if (const auto info = (*view)->info()) {
     EXPECT_EQ(overview.at("/store/info/bytes"), std::to_string(info->bytes));

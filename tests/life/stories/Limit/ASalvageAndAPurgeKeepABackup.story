@@ -71,7 +71,7 @@ shows limit: salvage and purge
 80 change
 81 repair: restored
 82 harm: shortened file in shop
-83 repair: consent to discard; repair by restore; harmful repair
+83 repair: repair by fill; harmless repair
 84 change
 85 backup: backup verified
 86 change

@@ -119,7 +119,7 @@ shows limit: incomplete account
 114 harm: emptied file in seg_000000000c.jss
 115 dataset
 116 seal
-117 repair: repair by fill; harmful repair
+117 repair: repair by fill; harmless repair
 118 refetch
 119 outage
 120 record

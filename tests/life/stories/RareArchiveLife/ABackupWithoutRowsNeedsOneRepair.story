@@ -74,7 +74,7 @@ shows repair by restore
 72 record
 73 harm: shortened file in seg_0000000002.jss
 74 outage
-75 repair: repair by salvage; harmful repair
+75 repair: repair by salvage; harmless repair
 76 seal
 77 get
 78 seal

@@ -102,7 +102,7 @@ shows unreadable sector
 106 reconcile
 107 record
 108 follow
-109 repair: repair by fill; harmful repair
+109 repair: repair by fill; harmless repair
 110 record
 111 harm: unreadable sector in seg_0000000003.jss
 112 record

@@ -64,7 +64,7 @@ operator verify
 60 compact
 61 record
 62 backup: failed backup
-63 harm
+63 harm: shortened file in varve-gaps.jsonl
 64 record
 65 repair: salvage with a backup
 finish

@@ -88,7 +88,7 @@ shows damage to the list of gaps
 87 record
 88 harm: zeroed sector in varve-retention.json
 89 seal
-90 repair: repair by fill; harmful repair
+90 repair: consent to unproven data; repair by fill; harmful repair
 91 new column
 92 refetch
 93 export

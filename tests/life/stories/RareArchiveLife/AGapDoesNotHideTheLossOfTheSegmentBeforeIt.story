@@ -13,7 +13,7 @@ operator repair
 9 seal
 10 record
 11 record
-12 repair: repair by salvage; harmless repair
+12 repair: repair by salvage; harmful repair
 13 repair
 14 outage
 15 record

@@ -61,8 +61,8 @@ shows reconcile
 64 new table
 65 record
 66 seal
-67 harm: unreadable sector in seg_0000000000.jss
-68 repair: consent to unproven data; repair by fill; harmful repair
+67 harm: unreadable sector in varve-gaps.jsonl
+68 repair: repair by salvage; harmful repair
 69 record
 70 new column
 71 outage
@@ -103,7 +103,7 @@ shows reconcile
 107 export
 108 follow
 109 get
-111 harm: unreadable sector in varve-record.json
+111 harm: unreadable sector in varve-gaps.jsonl
 112 record
 113 reconcile
 114 export
@@ -113,8 +113,8 @@ shows reconcile
 118 reconcile
 119 restore: restored
 120 follow
-121 harm: zeroed sector in seg_0000000001.jss
+121 harm: zeroed sector in varve-compaction.json
 122 compact
 123 outage
 124 seal
-finish: repair by salvage; harmful repair
+finish

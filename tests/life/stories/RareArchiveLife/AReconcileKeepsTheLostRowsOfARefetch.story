@@ -70,7 +70,7 @@ shows guarded reconcile
 69 export
 70 record
 71 refetch
-72 repair: repair by salvage; harmless repair
+72 repair: repair by salvage; harmful repair
 73 record
 75 harm: missing file in varve-compaction.json
 76 follow

@@ -100,7 +100,7 @@ shows guarded reconcile
 95 get
 96 record
 97 outage
-98 harm: flipped bit in seg_0000000004.jss
+155 harm: flipped bit in seg_0000000004.jss
 99 repair: repair by salvage; harmful repair
 100 recover
 finish

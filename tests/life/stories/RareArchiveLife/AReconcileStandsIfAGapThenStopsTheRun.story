@@ -110,7 +110,7 @@ shows reconcile
 119 seal
 120 seal
 121 restore: restored
-122 harm: emptied file in varve-record.json
+122 harm: emptied file in seg_0000000000.jss
 123 reconcile
 124 outage
 finish: repair by fill; harmless repair

@@ -25,7 +25,7 @@ operator repair
 38 new column
 39 export: kill
 40 reconcile
-41 recover: repair by salvage; harmless repair
+41 recover: repair by fill; harmful repair
 42 record
 43 record
 44 record

@@ -44,7 +44,7 @@ shows retention
 45 harm: flipped bit in seg_0000000000.jss
 46 harm: flipped bit in varve-record.json
 47 recover: repair by salvage; harmful repair
-49 harm
+49 harm: zeroed sector in seg_0000000004.jss
 50 export
 51 record
 52 export

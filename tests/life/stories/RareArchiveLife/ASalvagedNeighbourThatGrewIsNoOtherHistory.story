@@ -44,10 +44,10 @@ operator repair
 40 record
 41 recover: repair by salvage; harmful repair
 42 seal
-43 harm: emptied file in seg_0000000001.jss
+43 harm
 44 outage
 45 record
 46 get
 47 record
-48 repair: repair by fill; harmless repair
+48 repair
 finish

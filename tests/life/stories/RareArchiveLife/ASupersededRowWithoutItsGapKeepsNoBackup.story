@@ -118,8 +118,8 @@ shows spared last copy
 117 backup: good backup
 118 export
 119 record
-120 harm: missing file in seg_0000000002.jss
-121 harm: zeroed sector in varve-record.json
+120 harm: missing file in varve-retention.json
+121 harm: zeroed sector in seg_0000000002.jss
 122 follow
 123 record
 124 refetch

@@ -81,7 +81,7 @@ shows spared last copy
 80 harm
 81 record
 82 record
-83 repair: repair by salvage; harmful repair
+83 repair: repair by salvage; harmless repair
 84 record
 85 refetch
 86 crash: kill

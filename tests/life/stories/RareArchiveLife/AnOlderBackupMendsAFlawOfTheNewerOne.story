@@ -18,11 +18,11 @@ shows repair by fill
 16 record
 17 record
 18 follow
-19 backup: failed backup
+19 backup: good backup
 20 seal
 21 reconcile
 22 get
-23 repair: repair by salvage; harmful repair
+23 repair
 24 record
 25 seal
 27 new table
@@ -30,7 +30,7 @@ shows repair by fill
 29 record: kill
 30 outage
 32 refetch
-33 harm: flipped bit in seg_0000000001.jss
+33 harm: flipped bit in seg_0000000002.jss
 34 record
 35 record
 36 refetch
@@ -39,7 +39,7 @@ shows repair by fill
 39 record
 40 refetch
 41 harm: missing file in varve-gaps.jsonl
-42 harm: overwritten sector in varve-record.json
+42 harm: overwritten sector in seg_0000000000.jss; kill
 43 seal
 44 seal
 45 export
@@ -48,7 +48,7 @@ shows repair by fill
 48 export
 49 export
 50 export: kill
-51 repair: repair by fill; harmful repair
+51 repair: repair by fill; harmless repair
 52 outage
 53 export
 54 export
@@ -56,7 +56,7 @@ shows repair by fill
 56 outage
 57 record
 58 export
-59 harm: overwritten sector in varve-record.json
+59 harm: overwritten sector in varve-gaps.jsonl
 60 new table
 61 seal
 62 refetch

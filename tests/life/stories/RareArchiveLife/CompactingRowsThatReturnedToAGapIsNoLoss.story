@@ -28,7 +28,7 @@ operator repair
 24 follow
 25 outage
 26 export
-27 recover: repair by salvage; harmless repair
+27 recover: repair by salvage; harmful repair
 28 record
 29 repair
 30 crash: power failure

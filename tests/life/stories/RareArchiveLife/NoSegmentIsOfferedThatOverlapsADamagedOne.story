@@ -92,7 +92,7 @@ shows consent to unproven data
 110 follow
 111 harm: unreadable sector in varve-compaction.json
 112 record
-113 recover: repair by fill; harmless repair
+113 recover: repair by fill; harmful repair
 116 seal
 117 harm: unreadable sector in seg_0000000004.jss
 118 crash: power failure

@@ -114,7 +114,7 @@ shows retention
 118 record
 120 reconcile
 121 harm: shortened file in seg_0000000005.jss
-122 repair: repair by salvage; harmful repair
+122 repair: repair by salvage; harmless repair
 123 record
 124 seal
 finish

@@ -73,7 +73,7 @@ shows consent to unproven data
 68 transaction
 69 flush
 70 refresh
-71 harm: zeroed sector in shop
+155 harm: unreadable sector in shop
 72 repair: repair by salvage; harmful repair
 73 refresh
 74 harm: zeroed sector in shop

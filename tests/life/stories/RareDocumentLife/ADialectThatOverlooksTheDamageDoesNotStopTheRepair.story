@@ -125,8 +125,8 @@ shows advised --drop-damaged
 129 change
 131 transaction
 132 change
-133 repair: restored
-134 backup: backup verified
+133 repair: advised --drop-damaged; salvaged
+134 backup: backup held
 135 purge
 136 refresh
 137 change

@@ -26,7 +26,7 @@ shows shortened file
 26 sync
 27 harm: zeroed sector in shop
 29 disk
-30 repair: salvaged
+30 repair: advised --fill-unproven; salvaged
 32 change
 33 close
 34 crash: power failure

@@ -90,9 +90,9 @@ operator verify
 126 refresh
 127 crash: power failure
 128 harm: overwritten sector in shop
-129 repair: restored
+129 repair: advised --fill-unproven; salvaged
 130 harm: flipped bit in shop
-131 sync: went back
+131 sync
 132 refresh
-133 repair: salvaged; filled
+133 repair: salvaged
 finish

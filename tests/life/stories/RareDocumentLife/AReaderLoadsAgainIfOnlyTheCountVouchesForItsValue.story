@@ -14,7 +14,7 @@ operator verify
 42 crash: kill
 43 refresh
 44 change
-45 repair: given up; created
+45 repair: salvaged
 46 change
 47 disk
 48 backup: backup verified
@@ -32,7 +32,7 @@ operator verify
 60 disk
 61 disk
 62 close
-63 repair
+63 repair: restored
 96 inspect
 97 change
 98 harm: emptied file in shop

@@ -58,7 +58,7 @@ shows advised --world
 60 crash: power failure
 61 flush
 63 transaction
-64 harm: shortened file in shop
+199 harm: shortened file in shop
 65 change
 66 refresh
 67 repair: advised --drop-damaged; advised --world; salvaged
@@ -66,7 +66,7 @@ shows advised --world
 69 change
 70 harm: zeroed sector in shop
 71 change
-72 repair: advised --drop-damaged; advised restore; restored
+72 repair
 73 inspect
 74 transaction
 76 transaction
@@ -99,7 +99,7 @@ shows advised --world
 104 refresh
 105 change
 106 harm: zeroed sector in shop
-107 repair: salvaged; filled
+107 repair: salvaged
 108 sync
 109 transaction
 110 change
@@ -126,7 +126,7 @@ shows advised --world
 133 crash: kill
 134 transaction
 135 flush
-136 repair: advised restore; restored
+136 repair: advised --drop-damaged; advised restore; restored
 138 refresh
 140 flush
 141 refresh

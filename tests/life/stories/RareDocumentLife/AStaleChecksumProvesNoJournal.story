@@ -47,7 +47,7 @@ operator verify
 43 disk
 44 inspect
 45 purge
-46 repair: salvaged
+46 repair: advised --drop-damaged; salvaged
 47 disk
 48 change
 49 sync
@@ -63,12 +63,12 @@ operator verify
 59 refresh
 60 inspect
 61 transaction
-62 backup: backup verified
+62 backup
 63 harm: unreadable sector in shop
 64 change
 65 disk
 99 change
-100 repair: advised --skip-unreadable; salvaged
+100 repair: salvaged
 101 refresh
 102 disk
 103 change
@@ -80,7 +80,7 @@ operator verify
 109 transaction
 110 sync
 111 flush
-112 repair: advised restore; restored
+112 repair: advised --drop-damaged; advised restore; restored
 113 change
 114 change
 115 crash: power failure
@@ -99,5 +99,5 @@ operator verify
 128 change
 129 change
 130 harm: flipped bit in shop
-131 repair: salvaged; filled
+131 repair
 finish

@@ -46,6 +46,9 @@ class AnyDatabase(Feeding):
                         self.churn(chance, seal=chance.random() < 0.5)
                     for _ in range(chance.randrange(3)):
                         self.churn(chance)
+                    # The test appends what the killed feed has missed. Such rows without the
+                    # recorder's note look like a lost note, which makes the next run rewind.
+                    wait_for((self.feed / "varve-record.json").exists)
                 if chance.random() < 0.5:
                     run("compact", self.feed)
                 with self.subTest(seed=seed, turn=turn):

@@ -169,7 +169,7 @@ shows went back
 18 change
 19 change
 20 inspect
-21 repair: repair by salvage; harmful repair
+21 repair: consent to discard; repair by restore; harmful repair
 22 change
 23 flush
 24 harm: missing file in shop

@@ -84,6 +84,7 @@ std::unique_ptr<Archive> Archive::copy_over(io::FileSystem& files) const {
   out->members_ = members_;
   out->notes_ = notes_;
   out->gaps_ = gaps_;
+  out->has_reread_ = true;  // a copy does not grow
   out->replaced_ = replaced_.load();
   out->removed_ = removed_;
   out->last_label_ = last_label_;

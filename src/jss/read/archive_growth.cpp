@@ -2,7 +2,8 @@
 // The fourth step of archive.hpp: following the active segment without listing the others.
 //
 // Creating, removing and replacing a segment or a note all change the directory's times. Only
-// appending and sealing happen in place, and both concern the last segment.
+// appending and sealing happen in place, and both concern the last segment. If the directory has
+// changed, a listing shows whether that was only a note, which does not outdate the snapshot.
 #include <cerrno>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "jss/codec/names.hpp"
 #include "jss/read/archive.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "jss/read/segment_directory.hpp"
 
 namespace varve::jss {
 
@@ -20,6 +22,31 @@ namespace {
 // Whether the file still is what was seen, or still is absent. False if that cannot be determined.
 bool is_as_seen(const Result<io::FileIdentity>& now, const std::optional<io::FileIdentity>& seen) {
   return seen ? now && io::same_state(*now, *seen) : !now && now.error().system_errno == ENOENT;
+}
+
+// Whether the directory has just these members and Varve's own notes, and only the last member has
+// been written to. False if that cannot be determined.
+bool lists_only(const io::Directory& directory, const std::vector<Member>& members) {
+  constexpr std::string_view k_note_prefix = "varve-";
+  const auto entries = list_entries(directory);
+  if (!entries) {
+    return false;
+  }
+  std::size_t at = 0;
+  for (const io::DirectoryEntry& entry : *entries) {
+    if (entry.name.starts_with(k_note_prefix)) {
+      continue;
+    }
+    if (at == members.size() || entry.name != members[at].label) {
+      return false;
+    }
+    const io::FileIdentity& seen = members[at].identity;
+    const bool is_last = ++at == members.size();
+    if (!(is_last ? entry.identity.same_object(seen) : io::same_state(entry.identity, seen))) {
+      return false;
+    }
+  }
+  return at == members.size();
 }
 
 }  // namespace
@@ -64,16 +91,30 @@ bool Archive::has_same_members() const {
 }
 
 model::ViewGrowth Archive::grow() {
-  if (!stamp_ || members_.empty() || replaced_ || removed_ || pins()) {
+  if (!can_grow() || members_.empty() || has_reread_ || replaced_ || removed_ || pins()) {
     return model::ViewGrowth::outdated;
   }
   Member& last = members_.back();
   const std::int64_t began_ns = io::system_environment().now_ns();
   const auto segment = SegmentFile::open(*directory_, last.label);
   const auto head = segment ? read_head(**segment) : std::unexpected(segment.error());
-  // The end is fixed first, because a gap is listed before the rows after it are written.
-  if (!head || head->raw != last.head.raw || !has_same_members()) {
+  if (!head || head->raw != last.head.raw) {
     return model::ViewGrowth::outdated;
+  }
+  // The end is fixed first, because a gap is listed before the rows after it are written.
+  if (!has_same_members()) {
+    const auto root = files_.identity_of(path_);
+    const auto directory = directory_->identity();
+    if (!root || !directory || !root->same_object(*directory)) {
+      return model::ViewGrowth::outdated;
+    }
+    stamp_directory(*root, began_ns);
+    if (!lists_only(*directory_, members_) || !has_no_next_segment() ||
+        !is_as_seen(directory_->identity_of(k_gaps_note_name), gaps_file_)) {
+      stamp_.reset();
+      return model::ViewGrowth::outdated;
+    }
+    is_end_settled_ = false;  // a reader may care about the note
   }
   const io::FileIdentity& now = (*segment)->identity();
   const bool is_same = io::same_state(now, last.identity);

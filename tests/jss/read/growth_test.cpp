@@ -204,7 +204,28 @@ TEST(JssGrowth, AListingIsNotKeptUntilTheDirectorysTimeHasPassed) {
   constexpr std::int64_t k_hour_ns = std::chrono::nanoseconds(std::chrono::hours(1)).count();
   io::FixedEnvironment ahead(io::system_environment().now_ns() + k_hour_ns);
   GrowingArchive archive(2, &ahead);
-  EXPECT_EQ(model::grow(*archive.view()), ViewGrowth::outdated);
+  const auto view = archive.view();
+  archive.files.set_trace(true);
+  EXPECT_EQ(model::grow(*view), ViewGrowth::appended);
+  EXPECT_EQ(model::grow(*view), ViewGrowth::appended);
+  EXPECT_EQ(CallCount::of(archive.files).listings, 2U);
+}
+
+TEST(JssGrowth, ANoteCostsOneListingAndOpensNoSealedSegment) {
+  const auto cost = [](std::uint64_t sealed) {
+    GrowingArchive archive(sealed);
+    const auto view = archive.view();
+    EXPECT_TRUE(archive.files.put(archive.path + "/varve-record.json", base::as_bytes("{}")));
+    archive.files.set_trace(true);
+    EXPECT_EQ(model::grow(*view), ViewGrowth::appended);
+    EXPECT_EQ(model::grow(*view), ViewGrowth::none);
+    const CallCount calls = CallCount::of(archive.files);
+    EXPECT_TRUE(archive.files.put(archive.segment(1) + ".old", base::as_bytes("x")));
+    EXPECT_EQ(model::grow(*view), ViewGrowth::outdated);
+    return calls;
+  };
+  EXPECT_EQ(cost(3).listings, 1U);
+  EXPECT_EQ(cost(3), cost(12));
 }
 
 }  // namespace

@@ -101,7 +101,7 @@ void encode_header(const FrameHeader& header, std::byte* to) {
   base::store_le(to + k_seq_offset, header.seq);
 }
 
-FrameHeader encode_frame(base::ByteSpan payload, Lz4 lz4, std::byte* to) {
+FrameHeader encode_frame(base::ByteSpan payload, std::uint32_t seq, Lz4 lz4, std::byte* to) {
   VARVE_ASSERT(!payload.empty() && payload.size() <= k_max_payload_bytes);
   std::byte* const data = to + k_header_bytes;
   std::size_t stored =
@@ -111,7 +111,7 @@ FrameHeader encode_frame(base::ByteSpan payload, Lz4 lz4, std::byte* to) {
     stored = payload.size();
   }
   const FrameHeader header{base::crc32(payload), static_cast<std::uint32_t>(payload.size()),
-                           static_cast<std::uint32_t>(stored), 0};
+                           static_cast<std::uint32_t>(stored), seq};
   encode_header(header, to);
   return header;
 }
@@ -119,9 +119,7 @@ FrameHeader encode_frame(base::ByteSpan payload, Lz4 lz4, std::byte* to) {
 FrameHeader append_frame(base::ByteSpan payload, std::uint32_t seq, base::Bytes& out) {
   const std::size_t at = out.size();
   out.resize(at + k_header_bytes + payload.size());
-  FrameHeader header = encode_frame(payload, Lz4::if_shorter, out.data() + at);
-  header.seq = seq;
-  encode_header(header, out.data() + at);
+  const FrameHeader header = encode_frame(payload, seq, Lz4::if_shorter, out.data() + at);
   out.resize(at + header.frame_bytes());
   return header;
 }

@@ -107,9 +107,9 @@ std::optional<Fault> check_data(const FrameHeader& header, base::ByteSpan data, 
 void encode_header(const FrameHeader& header, std::byte* to);
 
 enum class Lz4 : std::uint8_t { never, if_shorter };
-// Writes the frame of a payload of 1..=k_max_payload_bytes bytes, with the seq 0. `to` must have
-// room for a header and the payload.
-FrameHeader encode_frame(base::ByteSpan payload, Lz4 lz4, std::byte* to);
+// Writes the frame of a payload of 1..=k_max_payload_bytes bytes. `to` must have room for a header
+// and the payload.
+FrameHeader encode_frame(base::ByteSpan payload, std::uint32_t seq, Lz4 lz4, std::byte* to);
 // Appends the frame of a payload of 1..=k_max_payload_bytes bytes: the LZ4 block if it is strictly
 // shorter, else the payload itself. Gives the header.
 FrameHeader append_frame(base::ByteSpan payload, std::uint32_t seq, base::Bytes& out);

@@ -128,7 +128,6 @@ Result<void> note_end_of_batches(const StoreMap& map, SegmentImage& image, std::
 
 Result<bool> has_unwritten_sector(const SegmentImage& image, std::uint64_t offset,
                                   const FrameHeader& header) {
-  constexpr std::uint64_t k_sector_bytes = 512;
   const bool has_length = is_frame_header(header, image.logical_bytes() - offset);
   const std::uint64_t length = has_length ? header.frame_bytes() : k_header_bytes;
   base::Bytes marker;

@@ -8,6 +8,9 @@
 
 namespace varve::arena {
 
+// A power failure keeps or loses each of these whole.
+inline constexpr std::uint64_t k_sector_bytes = 512;
+
 // Whether a sector of the unit with this header still has what it had before the unit was written:
 // zeros, and its part of the end marker.
 Result<bool> has_unwritten_sector(const SegmentImage& image, std::uint64_t offset,

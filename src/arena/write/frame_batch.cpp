@@ -28,7 +28,7 @@ void FrameBatch::add(base::ByteSpan payload, Compression compression) {
   }
   const bool tries = compression == Compression::each || is_worth_compressing(payload.size());
   const FrameHeader header =
-      encode_frame(payload, tries ? Lz4::if_shorter : Lz4::never, buffer_.data() + at);
+      encode_frame(payload, 0, tries ? Lz4::if_shorter : Lz4::never, buffer_.data() + at);
   buffer_.set_size(at + header.frame_bytes());
   ++count_;
   unshrunk_ = header.compressed() ? 0 : unshrunk_ + 1;

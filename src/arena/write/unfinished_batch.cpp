@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "arena/read/batch_tail.hpp"
+#include "arena/read/interrupted_write.hpp"
 #include "io/zero_ahead.hpp"
 
 namespace varve::arena {
@@ -35,7 +36,6 @@ Result<void> plan_batch_cut(const StoreMap& map, const SegmentImage& image, Writ
 // The batch is cleared from its end, and its mark last. A concurrent reader, or the next writer
 // after a kill, thus finds a shorter unfinished batch, and never valid frames after the log's end.
 Result<void> cut_batch(const StoreMap& map, const WriteBackPlan& plan) {
-  constexpr std::uint64_t k_sector_bytes = 512;
   constexpr std::uint64_t k_step_bytes_to_clear = 4096;  // a kill does not tear a page
   VARVE_ASSERT(plan.cuts_batch && plan.torn);
   const Range batch = *plan.torn;

@@ -69,13 +69,18 @@ class BackupView final : public model::ForwardingView {
 
 }  // namespace
 
-Result<bool> has_rotted(const Format& format, io::FileSystem& files, const std::string& place) {
-  const auto catalogue = model::read_catalogue(files, place);
+Result<model::Catalogue> read_valid_catalogue(io::FileSystem& files, const std::string& place) {
+  auto catalogue = model::read_catalogue(files, place);
   if (!catalogue || !catalogue->valid) {
     return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
   }
+  return *std::move(catalogue);
+}
+
+Result<bool> has_rotted(const Format& format, io::FileSystem& files, const std::string& place) {
+  VARVE_ASSIGN(const model::Catalogue catalogue, read_valid_catalogue(files, place));
   VARVE_ASSIGN(const auto differences,
-               model::check_catalogue(files, io::join(place, catalogue->store), *catalogue, false,
+               model::check_catalogue(files, io::join(place, catalogue.store), catalogue, false,
                                       format.descriptor().explain_backup_differences));
   return std::ranges::count(differences, Severity::error, &Finding::severity) != 0;
 }

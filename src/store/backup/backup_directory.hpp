@@ -28,6 +28,9 @@ inline std::optional<std::string> store_in_backup(io::FileSystem& files,
 Result<std::unique_ptr<StoreView>> open_view(const Format& format, io::FileSystem& files,
                                              const std::string& path, const OpenOptions& options);
 
+// Of the backup in the directory `place`. ErrorCode::damaged if it is missing or invalid.
+Result<model::Catalogue> read_valid_catalogue(io::FileSystem& files, const std::string& place);
+
 // Whether the backup in the directory `place` differs from its catalogue in a way that no writer
 // explains. It reads every file. Rot can make either of two copies seem to have lost records.
 Result<bool> has_rotted(const Format& format, io::FileSystem& files, const std::string& place);

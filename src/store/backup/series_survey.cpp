@@ -179,11 +179,8 @@ Result<BackupFacts::Use> SeriesSurvey::use_of(const std::string& name, bool is_u
 }
 
 Result<model::StoreHistory> SeriesSurvey::recorded_history(const std::string& place) const {
-  auto catalogue = model::read_catalogue(run_.files, place);
-  if (!catalogue || !catalogue->valid) {
-    return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
-  }
-  return std::move(catalogue->history);
+  VARVE_ASSIGN(model::Catalogue catalogue, read_valid_catalogue(run_.files, place));
+  return std::move(catalogue.history);
 }
 
 bool SeriesSurvey::is_abandoned(const std::string& place) const {

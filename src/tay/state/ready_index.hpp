@@ -39,9 +39,10 @@ class ReadyIndex {
   // Calls `take` with the first job of each such group.
   template <class Take>
   void for_each_first(std::uint64_t low, std::uint64_t high, Take take) const {
-    for (auto at = heaps_.lower_bound(low); at != heaps_.end() && at->first <= high; ++at) {
-      take(at->second.front());
-    }
+    any_first(low, high, [&take](std::uint32_t index) {
+      take(index);
+      return false;
+    });
   }
   // The same until `take` returns true. Returns whether it has.
   template <class Take>

@@ -68,8 +68,7 @@ typedef struct varve_wal varve_wal;
 varve_wal_code varve_wal_open(const char* path, varve_wal** log, varve_wal_error* error);
 
 /* What an operator should know: that dropped records have returned, or that the log is not
- * standalone. It is
- * normally empty, and is valid until the log is closed. Since 0.8. */
+ * standalone. It is normally empty, and is valid until the log is closed. Since 0.8. */
 const char* varve_wal_warning(const varve_wal* log);
 
 /* Syncs, lets another writer open the log, and frees the handle, even if it fails. No other call on

@@ -5,7 +5,7 @@
 const sources = new WeakMap();
 
 // A string, a number or a word, or one character of punctuation.
-export const jsonToken = /"[^"\\]*(?:\\.[^"\\]*)*"|[\w.+-]+|\S/g;
+const jsonToken = /"[^"\\]*(?:\\.[^"\\]*)*"|[\w.+-]+|\S/g;
 
 // The text of an object or array that parseJson has made.
 export const sourceOf = (value) => sources.get(value) ?? JSON.stringify(value);

@@ -196,8 +196,7 @@ const Registration k_serve({
         "On a loopback address, requests are accepted only for loopback host names, "
         "numeric addresses and names given with --allow-host. There, the explorer answers only "
         "users who can read the stores, unless --allow-host or a key shares it. SIGINT or SIGTERM "
-        "shuts "
-        "down gracefully: pending responses finish and streams are closed.",
+        "shuts down gracefully: pending responses finish and streams are closed.",
     .operands = {{"STORE", "store to serve", false, true}},
     .examples = {{"serve archive/", "at http://127.0.0.1:8480/"},
                  {"serve --listen 0.0.0.0:80 --cross-origin archive/", "a public archive"},

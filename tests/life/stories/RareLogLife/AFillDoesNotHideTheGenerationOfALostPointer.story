@@ -1,4 +1,4 @@
-life log
+life log with divisible batches
 seed 280
 operator repair
 shows missing file
@@ -70,7 +70,7 @@ shows missing file
 73 append
 74 append
 75 drop
-77 harm: flipped bit in seg_3.bin
+41077 harm: flipped bit in seg_2.bin
 78 drop
 79 append
 80 close

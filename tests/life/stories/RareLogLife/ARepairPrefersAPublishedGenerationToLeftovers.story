@@ -1,11 +1,11 @@
-life log
+life log with divisible batches
 seed 60000022
 operator repair
 shows limit: replaced generation without CURRENT
 0 append
 1 append
 2 append
-508868 crash: kill
+868 crash: power failure
 15 close
 25 harm: missing file in CURRENT
 20 read
@@ -13,7 +13,7 @@ shows limit: replaced generation without CURRENT
 33 repair: consent to discard; repair by salvage; harmful repair; salvage with new numbers
 finish
 
-life log
+life log with divisible batches
 seed 60000022
 operator repair
 0 append

@@ -1,4 +1,4 @@
-life log
+life log with divisible batches
 seed 85000279
 operator repair
 shows zeroed sector
@@ -80,7 +80,7 @@ shows zeroed sector
 84 restore: restored
 87 backup
 89 drop
-90 harm: flipped bit in format.json
+24090 harm: flipped bit in format.json
 91 crash: kill
 92 append
 93 append
@@ -90,4 +90,4 @@ shows zeroed sector
 97 append
 98 close
 99 drop
-finish
+finish: repair by fill; harmless repair; salvage that keeps the numbers

@@ -1,4 +1,4 @@
-life log
+life log with divisible batches
 seed 38028915
 operator verify
 3 append
@@ -7,7 +7,7 @@ operator verify
 12 append
 14 trouble the consumer
 16 fill or free
-1021 consume
+21 consume
 22 backup
 23 append
 24 append
@@ -17,7 +17,7 @@ operator verify
 28 append
 29 harm: flipped bit in seg_0.bin
 33 follow
-34 repair: salvage that keeps the numbers
+34 repair: salvage with new numbers
 35 append
 36 crash: kill
 37 close

@@ -241,6 +241,7 @@ Flow<> Recorder::accept(History history) {
   return {};
 }
 
+// One sign of a download is enough here, because a mistake only makes the recorder wait.
 Result<bool> Recorder::ends_in_download() {
   if (!position_.has_rows() || position_.note().live_after_seq || was_quiet()) {
     return false;

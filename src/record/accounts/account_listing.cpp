@@ -251,6 +251,7 @@ Result<bool> AccountListing::take_latest_commit(const RemoteAnswer& answer) {
   if (std::string hiding = refused_status(answer); !hiding.empty()) {
     return doubt_status(std::move(hiding), true);
   }
+  // A plain 404 may still be a proxy's. It is uncertain, so the account is asked again each day.
   if (!is_known_to_server_ && (error_name_of(answer) == "NotFound" || is_plain_not_found(answer))) {
     return doubt_status(k_gone_status, answer.status != 404);
   }

@@ -4,6 +4,7 @@
 // delays the others. All answers are hostile.
 //
 // An inquiry fails during an outage. An answer that something does not exist is a result.
+// The inquiries share no DID document with the history, so neither acts on an outdated one.
 #pragma once
 
 #include <optional>

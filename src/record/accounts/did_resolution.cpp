@@ -82,6 +82,7 @@ Result<DidResolution::Outcome> DidResolution::take(const RemoteAnswer& answer) {
     resolved_.add(asked);
     return asked == did_ ? Outcome::found : Outcome::absent;
   }
+  // An ordinary web server usually serves a did:web, so even an HTML page counts as its 404.
   if (!uses_directory()) {
     return Outcome::absent;
   }

@@ -8,6 +8,9 @@
 // The first pages have only that one value each, and carry the annex: checksums of parts of the
 // segment, with which a reader can verify those parts without reading the rest, and then the
 // accounts' statuses (status_list.hpp).
+//
+// The annex is no file of its own, because that would outlive a compaction by release 0.7, and keep
+// the hashes of purged records.
 #pragma once
 
 #include <array>

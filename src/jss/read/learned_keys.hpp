@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The index keys of blocks that no side index covers, as lookups have decoded them. Later lookups
 // of the same statement, or of the same server, read such a block only if it has one of their keys.
+// A cache of accounts would not help the explorer, because each page has other authors.
 #pragma once
 
 #include <cstdint>

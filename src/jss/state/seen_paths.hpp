@@ -10,6 +10,8 @@
 // 3. Every other row is remembered, including each one whose key is in a forgotten range.
 //
 // Times therefore decide only how much is remembered. Paths are compared in full.
+// A hash would take a third of the memory, but anyone can choose a record key, and a collision
+// would hide another account's record.
 #pragma once
 
 #include <cstdint>

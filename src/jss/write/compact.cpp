@@ -40,6 +40,7 @@ constexpr std::size_t k_max_narrowing_accounts = 100'000;
 constexpr unsigned k_max_segments_at_a_time = 8;
 // The directory, the old file twice, the new file, and a folder and file for saving bytes aside.
 constexpr unsigned k_files_per_rewrite = 6;
+// Many segments lose no row, so each is searched first, and a rewrite reuses the frames read.
 // For all segments in progress together. It covers a recorder's segment of 64 MiB.
 constexpr std::size_t k_max_kept_frame_bytes = std::size_t{80} << 20;
 

@@ -14,6 +14,7 @@ namespace {
 constexpr std::uint64_t k_first_window_bytes = std::uint64_t{32} << 10;
 // A read that skips at most this much, such as a length prefix, continues the window before it.
 constexpr std::uint64_t k_max_skip_bytes = 512;
+// The 16 MiB of section 17.5, which `mirror` uses, would double a reader's memory.
 constexpr std::uint64_t k_largest_window_bytes = std::uint64_t{8} << 20;
 // A reader that went on so often goes through the file.
 constexpr unsigned k_sequential = 2;

@@ -50,6 +50,7 @@ constexpr SqlDialect k_postgres_dialect{
     .each_key = "unnest($1::text[])",
     .differs = "is distinct from",
     .any_length = "using hash",
+    // A b-tree would refuse a long URI, and a hash index is slow if many rows name one subject.
     .repeated_texts = "using spgist",
     .parameter = "${0}::{1}",
     .foreign_keys = k_postgres_foreign_keys,

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Runs the nginx configurations of docs/guide/share.md and docs/reference/jss.md on loopback, and
-copies an archive through them. Exits 77 where nginx is absent.
+"""Runs the nginx configurations of docs/guide/share.md and examples/nginx on loopback, and copies
+an archive through them. Exits 77 where nginx is absent.
 
     cookbook.py VARVE ROOT"""
 import filecmp
@@ -21,7 +21,7 @@ import pages
 VARVE, ROOT = os.path.realpath(sys.argv[1]), pathlib.Path(sys.argv[2]).resolve()
 # Longer than --cache-age 1, which nginx counts in whole seconds: up to two.
 EXPIRED = 2.2
-# So many that numbers have letters, and on both sides of the border that the document names.
+# So many that numbers have letters, and on both sides of the border that shards.conf names.
 SEGMENTS, BORDER = 40, 5184
 NGINX = """daemon off; worker_processes 1; error_log {home}/errors; pid {home}/pid; {user}
 events {{ worker_connections 256; }}
@@ -33,8 +33,8 @@ http {{
 """
 
 
-def block(heading, language="nginx"):
-    return pages.block("docs/reference/jss.md", heading, language)
+def recipe(name):
+    return (ROOT / "examples" / "nginx" / name).read_text(encoding="utf-8")
 
 
 def segment_name(number):
@@ -104,7 +104,7 @@ class Served(Process):
 
 
 def nginx(home, configuration, hosts):
-    """Starts nginx with a block of the document, its addresses exchanged for those of the test."""
+    """Starts nginx with a configuration, its addresses exchanged for those of the test."""
     home.mkdir()
     port = free_port()
     for name, server in hosts.items():
@@ -136,13 +136,13 @@ def ask(url, name, headers):
 
 def check_shards(scratch, archive, origin):
     names = sorted(path.name for path in archive.glob("seg_*.jss"))
-    heading = "Several machines behind one name"
-    shares = re.findall(r"--segments (\S+)", block(heading, "sh"))
+    configuration = recipe("shards.conf")
+    shares = re.findall(r"--segments (\S+)", configuration)
     for share, segments in zip(("old", "new"), shares):
         varve("mirror", "--segments", segments, f"http://127.0.0.1:{origin.port}", scratch / share)
     os.remove(scratch / "new" / names[-1])  # not fetched yet: the origin stands in
     old, new = (Served(scratch / share, scratch / f"{share}.log") for share in ("old", "new"))
-    front = nginx(scratch / "shards", block(heading), {"origin": origin, "old": old, "new": new})
+    front = nginx(scratch / "shards", configuration, {"origin": origin, "old": old, "new": new})
     before = origin.sent()
     varve("mirror", f"http://127.0.0.1:{front.port}", scratch / "through-shards")
     expect(same(archive, scratch / "through-shards"), "the copy through the shards is the archive")
@@ -156,7 +156,7 @@ def check_shards(scratch, archive, origin):
 
 
 def check_cache(scratch, archive, origin):
-    front = nginx(scratch / "cached", block("A cache in front"), {"origin": origin})
+    front = nginx(scratch / "cached", recipe("cache.conf"), {"origin": origin})
     url = f"http://127.0.0.1:{front.port}"
     size = sum(path.stat().st_size for path in archive.glob("seg_*.jss"))
     before = origin.sent()

@@ -17,6 +17,8 @@ constexpr std::chrono::milliseconds k_stand_in_exit_poll(10);
 
 }  // namespace
 
+// It has a signal of its own, because that of the permanent rank would also make a worker's server
+// drain, for up to an hour.
 std::expected<Ownership, Refusal> take_from_stand_in(io::FileSystem& files,
                                                      const std::string& path) {
   auto owner = Ownership::take(files, path);

@@ -2,7 +2,10 @@
 """Polls for all results that an event loop awaits, with one request.
 
 That only says when a waiter is to ask about its own job. So after any failure, such as the refusal
-of a server of 0.9, the waiters ask, and each gets its own answer or error."""
+of a server of 0.9, the waiters ask, and each gets its own answer or error.
+
+Waiting in the server instead would need a connection for each loop, with its own rules for
+outages."""
 import asyncio
 import contextlib
 import contextvars

@@ -5,7 +5,8 @@ Such a lease lasts while this process locks its byte in a file that the server h
 src/tay/queue/files/local_leases.hpp. Nothing here is therefore urgent: a job may hold the GIL, or
 the worker be paused, for any time. Until a server is back, requests wait in the Lease.
 
-On another machine, the Relay holds the lease, and the Link ends with its first connection."""
+On another machine, the Relay holds the lease, and the Link ends with its first connection. A
+local slot has no Relay, which would cost each message two more system calls and a thread's turn."""
 import contextlib
 import math
 import os

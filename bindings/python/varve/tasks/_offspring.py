@@ -8,7 +8,9 @@
    and reaps none, so no program escapes, and no id passes to another process.
 4. It kills them, the youngest first, each with the process group that it leads.
 
-A program whose origin is in doubt is left running."""
+A program whose origin is in doubt is left running. A subreaper would also catch daemons, but would
+leave every orphan as a zombie of the task's process. A timeout kills only the process's group,
+because applications rely on that to start a daemon."""
 import contextlib
 import marshal
 import mmap

@@ -117,6 +117,7 @@ class Command:
 
     def run_again(self) -> NoReturn:
         """In the same process, so that a supervisor sees no exit."""
+        # Entering the lifespan again without an exec would free no leaked memory.
         os.chdir(_START_DIRECTORY)
         signal.alarm(0)  # a task's would outlast its handler, and kill the successor
         os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]],

@@ -142,6 +142,7 @@ def _fail(task: Task[Any, Any], job: CurrentJob, error: BaseException, last: boo
     if (in_test or not task._app._async_jobs) and _OTHER_LOOP.search(described["traceback"]):
         advice = f"; {_TEST_LOOP_ADVICE if in_test else _ONE_LOOP_ADVICE}"
     elif task._app._has_lost_lifespan:
+        # The job still uses its attempt: it may be the cause, and would be repeated without limit.
         advice = "; the lifespan of its process had ended"
     described["message"] += advice
     # With the attempt's context variables, the record has its trace and its tracker's scope.

@@ -210,6 +210,7 @@ class TlsAddress:
         try:
             greet()
         except (ConnectionError, ssl.SSLError):
+            # nginx closes the connection in the same way for each of these causes.
             raise ConnectionError(
                 f"the proxy closed the connection, either because {self._refusal()}, or because "
                 "the job server is stopped, or its socket does not admit nginx") from None

@@ -4,7 +4,8 @@
 // A job takes its lock when it starts. It keeps the lock for as long as it is executing or in use,
 // and thus until its function is known to have ended, even after a timeout or a cancellation. After
 // its first crash, it also keeps its turn. After the second it does not, because it may be the
-// cause.
+// cause. Skipping its backoff would not keep the turn, since the worker that is free may take only
+// a later job's task.
 //
 // An expiry applies until the job's first start, and not after a retry by hand, which begins a new
 // cycle. The format discards only jobs that have run, so an expired job's attempts are logged as

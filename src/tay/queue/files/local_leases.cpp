@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
+// A worker gets the descriptor of a file, because that of a directory would let a container reach
+// the server's other files.
 #include "tay/queue/files/local_leases.hpp"
 
 #include <cerrno>

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
+// The note names the socket's group instead of its mode. The process that starts a stand-in may
+// have another primary group, which must not be admitted.
 #include "tay/queue/files/server_note.hpp"
 
 #include <cerrno>

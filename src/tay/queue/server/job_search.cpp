@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
+// A search scans the table, because a sorted index would cost every job memory and time for a rare
+// request.
 #include "tay/queue/server/job_search.hpp"
 
 #include <algorithm>

@@ -1,4 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
+// Other users get a second socket, so the server never changes the modes of the store's files.
+// Containers get one inside the store, because an abstract socket does not cross network
+// namespaces. It lies in `epochs`, the only directory whose entries Tay does not check.
 #include "tay/queue/server/job_socket.hpp"
 
 #include <sys/socket.h>

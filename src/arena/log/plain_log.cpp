@@ -20,6 +20,7 @@ Result<void> require_log_path(const std::string& path) {
   return {};
 }
 
+// 0 means the oldest record, because a program without a snapshot has no other number to give.
 Result<LogNumbers> replayed_numbers(std::uint64_t from, LogNumbers now, const std::string& path) {
   if (from != 0 && from < now.first) {
     return arena::number_dropped(from, now.first, path);
@@ -154,6 +155,7 @@ Result<void> Log::drop_before(std::uint64_t number) {
 
 Result<std::uint64_t> Log::drop_consumed() {
   VARVE_ASSIGN(arena::ConsumedRecords consumed, impl_->journal->drop_consumed());
+  // An error, because a field of the result is easy to overlook while the disk fills.
   if (consumed.obstacle) {
     return std::unexpected(*std::move(consumed.obstacle));
   }

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
+// Payloads are copied because a pread takes several times as long as a read from memory, and mmap
+// would turn a bad sector into SIGBUS.
 #include "arena/log/recent_records.hpp"
 
 #include <algorithm>

@@ -16,6 +16,7 @@ constexpr std::uint64_t k_lifetimes_per_budget_page = 32;
 // It needs a third of that for each small write.
 constexpr std::uint64_t k_changes_per_budget_page = 128;
 // An overwrite makes a flush restate two or three other allocations.
+// Each page of a large allocation counts as one, which trades total time for shorter pauses.
 constexpr std::uint64_t k_overwrites_per_budget_page = 8;
 constexpr std::uint64_t k_min_overwrites_per_flush = 4096;  // fewer would not be worth a sync
 // A larger transaction would leave the flush as much to merge again.

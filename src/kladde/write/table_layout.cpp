@@ -157,6 +157,7 @@ class Layouter {
       const std::size_t first = out_.pages.size();
       for (auto child = below.begin(); child != below.end();) {
         TableEncoder encoder(request_.dialect, k_max_page_content);
+        // Interior pages are filled completely, because nearly every flush writes all of them.
         while (child != below.end() && encoder.add_child(*child)) {
           ++child;
         }

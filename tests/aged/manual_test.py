@@ -111,7 +111,8 @@ class Recording(Examples, unittest.TestCase):
     kind, guide = "recording", ("README.md", "Check and repair")
 
     def test_a_backup_reuses_compacted_segments(self):
-        self.assertIn("reuse", self.follow(*commands(REFERENCE, "Archives that are compacted")))
+        reusing = commands("docs/reference/backups.md", "Archives that are compacted")
+        self.assertIn("reuse", self.follow(*reusing))
         self.follow(*commands(REFERENCE, "Restore"))
         contents.same_lines(self.store.model, "state", lines("state", self.store.home / "unpacked"))
 

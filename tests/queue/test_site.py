@@ -189,10 +189,11 @@ check.assertEqual(announced[5:], ["before a manual savepoint", "after its rollba
 check.assertEqual(stored(), set(announced))
 
 transaction.set_autocommit(False)
-with check.assertLogs("varve.tasks") as logged, atomic():
+with check.assertRaisesRegex(transaction.TransactionManagementError, "autocommit is off"):
     send.enqueue("manual")
-check.assertIn("autocommit is off", logged.output[0])
-check.assertIn("manual", stored())
+with check.assertRaisesRegex(transaction.TransactionManagementError, "autocommit is off"), atomic():
+    send.enqueue("manual")
+check.assertNotIn("manual", stored())
 """)
 
     def test_the_jobs_of_a_commit_share_their_requests(self):

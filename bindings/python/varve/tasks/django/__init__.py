@@ -299,17 +299,6 @@ class Backend(_BaseTaskBackend):
         finally:
             self._close_old_connections()
 
-    def _awaited_databases(self, path: str) -> list[Any]:
-        """Those whose transactions a new job of this task waits for."""
-        if not self.options.get("on_commit", True):
-            return []
-        databases, has_manual = open_transactions()
-        if has_manual:
-            self.app._warn_once(
-                "%s was enqueued while autocommit is off, so its job cannot wait for that "
-                "transaction; use transaction.atomic, or enqueue it after the commit", path)
-        return databases
-
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Message) -> Any:
         self.validate_task(task)
         arguments = _storable({"args": args, "kwargs": kwargs})
@@ -317,7 +306,7 @@ class Backend(_BaseTaskBackend):
         _call_options.set(None)  # they are not for the jobs that a signal's receivers enqueue
         own = self._enqueued_task(task).using(queue=task.queue_name, at=task.run_after, **options)
         request = own._request((), arguments, full=True)
-        if databases := self._awaited_databases(own.name):
+        if self.options.get("on_commit", True) and (databases := open_transactions()):
             return self._enqueue_on_commit(task, self.app._deferred(request), databases)
         job = accepted_job(*self.app._exchange([request]))["job"]
         result = self._result(task, {"id": job["id"], "inserted_at": job["inserted_at"],

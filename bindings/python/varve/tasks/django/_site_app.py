@@ -11,7 +11,6 @@ from django.utils import timezone, translation
 from django.utils.module_loading import import_string
 
 from .._app import App
-from .._log import log
 from .._testing import MemoryQueue, Testing
 from ._transactions import follow_test_cases
 
@@ -53,7 +52,6 @@ class SiteApp(App):
         self.around(_site_locale)
         self._isolates_tests = isolate_tests
         self._unwatched_jobs = MemoryQueue(self._tasks.__getitem__, eager=False)
-        self._warnings: set[str] = set()
         if lifespan is not None:  # imported late, because its module may declare tasks
             self.lifespan(lambda: import_string(lifespan)())
 
@@ -65,11 +63,6 @@ class SiteApp(App):
     def testing(self, *, eager: bool = False) -> Testing:
         follow_test_cases()
         return super().testing(eager=eager)
-
-    def _warn_once(self, text: str, *arguments: object) -> None:
-        if text not in self._warnings:
-            self._warnings.add(text)
-            log.warning(text, *arguments)
 
 
 @functools.cache

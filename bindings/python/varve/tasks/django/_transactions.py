@@ -33,12 +33,15 @@ def _is_manual(connection: Any) -> bool:
     return connection.connection is not None and not connection.autocommit
 
 
-def open_transactions() -> tuple[list[Any], bool]:
-    """The calling thread's connections whose commit can be awaited, and whether another one has a
-    transaction too."""
+def open_transactions() -> list[Any]:
+    """The calling thread's connections that have one. Raises if a commit cannot be awaited."""
     used = connections.all(initialized_only=True)
-    return ([one for one in used if _own_blocks(one) and not _is_manual(one)],
-            any(map(_is_manual, used)))
+    if manual := next(filter(_is_manual, used), None):
+        raise transaction.TransactionManagementError(
+            f"autocommit is off for the database {manual.alias!r}, so a job cannot wait for its "
+            "commit; use transaction.atomic with autocommit on, or enqueue after the commit and "
+            """set "on_commit": False in the backend's OPTIONS""")
+    return [one for one in used if _own_blocks(one)]
 
 
 class _Waiting:

@@ -12,6 +12,7 @@ import socket
 import sqlite3
 import sys
 import threading
+import time
 import unittest
 from unittest import mock
 
@@ -45,6 +46,24 @@ async def work(order: Order) -> Invoice:
 @web.post("/work/{name}")
 async def order_work(name: str):
     await work.aenqueue(Order(item=name))
+"""
+THREAD_POOL = """
+import os, pathlib, time
+from fastapi.concurrency import run_in_threadpool
+from varve.tasks import App, current_job
+app = App("jobs", timeout=120)
+
+def upload():
+    note("began")
+    while not os.path.exists("gate"):
+        time.sleep(0.05)
+    note("ended")
+
+@app.task(timeout=3, retries=1, backoff=0)
+async def publish():
+    if current_job().attempt == 1:
+        await run_in_threadpool(upload)
+    return pathlib.Path("notes").read_text().split()
 """
 
 
@@ -175,6 +194,16 @@ def test_a_job_without_a_result(monkeypatch):
         with contextlib.closing(sqlite3.connect("shop.db")) as database:
             self.assertCountEqual([item for item, in database.execute("select item from invoices")],
                                   names - declined)
+
+    def test_a_retry_waits_for_a_call_in_the_frameworks_threads(self):
+        shop = self.load(NOTE + THREAD_POOL)
+        self.worker("--async-jobs", "5")
+        handle = shop.publish.enqueue()
+        until(lambda: handle.info().error)
+        time.sleep(1)  # in which a retry would start
+        self.assertEqual(self.notes(), {"began": 1})
+        self.write("gate", "")
+        self.assertEqual(handle.result(PATIENCE_S), ["began", "ended"])
 
     def test_restarts_and_kills(self):
         self.uvicorn()

@@ -90,11 +90,10 @@ std::string advice_on_nightly_backups(io::FileSystem& files, const std::string& 
   if (!best) {
     return {};
   }
-  return ", but nightly backups; name one of them, such as " +
+  return ", but backups; name one of them, such as " +
          base::shell_word(io::join(path, std::get<std::string>(*best))) +
-         ", or run `varve restore " + base::shell_word(path) +
-         " --latest -o STORE`; `varve verify " + base::shell_word(path) +
-         " --max-age 2d` checks the newest of each store";
+         ", or run `varve repair STORE --restore " + base::shell_word(path) + "`; `varve verify " +
+         base::shell_word(path) + " --max-age 2d` checks the newest of each store";
 }
 
 // `varve feed -o app.db` names only the database, so its user may take that for the store.

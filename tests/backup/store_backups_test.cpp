@@ -96,8 +96,8 @@ TEST(BackupsOfAStore, TheirDirectoryIsNoStoreAndSaysWhatToRun) {
     EXPECT_EQ(error.code, ErrorCode::not_a_store);
     EXPECT_THAT(
         error.message,
-        ::testing::EndsWith("nightly backups; name one of them, such as " + newest +
-                            ", or run `varve restore /backups --latest -o STORE`; `varve verify "
+        ::testing::EndsWith("but backups; name one of them, such as " + newest +
+                            ", or run `varve repair STORE --restore /backups`; `varve verify "
                             "/backups --max-age 2d` checks the newest of each store"));
   }
 }

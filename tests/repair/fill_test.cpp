@@ -522,7 +522,7 @@ TEST(Fill, TakesADocumentsPageOnlyIfItHasNotBeenReused) {
   store.zero(store.k_path, page, 4096);
   const SalvageReport report = store.fill(copy);
   EXPECT_THAT(fill_list(report, "filled"), ::testing::IsEmpty());
-  EXPECT_THAT(unfilled_text(report), HasSubstr("varve restore"));
+  EXPECT_THAT(unfilled_text(report), HasSubstr("varve repair --restore"));
 }
 
 }  // namespace

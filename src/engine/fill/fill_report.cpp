@@ -58,7 +58,7 @@ std::string_view doubt_text(Proof proof) {
       return "an archive's oldest segments may have been removed on purpose";
     case Proof::page_may_be_reused:
       return "a document reuses its pages, and nothing proves that the copy's are the lost ones; "
-             "`varve restore` returns to the copy as a whole";
+             "`varve repair --restore` returns to the copy as a whole";
   }
   return {};
 }

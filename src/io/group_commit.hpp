@@ -59,24 +59,17 @@ class GroupCommit {
   GroupCommit& operator=(const GroupCommit&) = delete;
 
   // Returns when the item is committed. It belongs to the queue until then.
-  Result<void> submit(Item& item) { return submit(std::span(&item, 1)); }
-
-  // The same for several items of one caller, which stay together: one batch, one after the other.
-  // No items: nothing happens.
-  Result<void> submit(std::span<Item> items) {
-    if (items.empty()) {
-      return {};
-    }
+  Result<void> submit(Item& item) {
     std::unique_lock lock(mutex_);
     if (poisoned_) {
       return refusal();
     }
     if (!committing_ && open_.empty() && expected_ <= 1) {
-      return commit_alone(lock, items);
+      return commit_alone(lock, item);
     }
-    const std::shared_ptr<Batch> batch = join(items);
+    const std::shared_ptr<Batch> batch = join(item);
     const bool complete = is_next(*batch) && waiting_ >= expected_;
-    if (complete || (batch->callers == 1 && wait_to_lead(lock, *batch))) {
+    if (complete || (batch->items.size() == 1 && wait_to_lead(lock, *batch))) {
       lead(lock, *batch);
     } else {
       lock.unlock();
@@ -96,7 +89,6 @@ class GroupCommit {
  private:
   struct Batch {
     std::vector<Item*> items;
-    std::size_t callers = 0;
     bool taken = false;  // by the caller who commits it
     WakeFlag turn;       // for its first caller: the batch before it is over
     WakeFlag over;       // for all of them
@@ -114,13 +106,10 @@ class GroupCommit {
   // commit_alone, lead and pass_on for good.
 
   // The way of a caller who is the only one: no batch is made for it, and no time taken.
-  Result<void> commit_alone(std::unique_lock<std::mutex>& lock, std::span<Item> items) {
-    alone_.clear();
-    for (Item& item : items) {
-      alone_.push_back(&item);
-    }
+  Result<void> commit_alone(std::unique_lock<std::mutex>& lock, Item& item) {
+    Item* const alone = &item;
     Result<void> outcome;
-    const std::exception_ptr thrown = commit(lock, alone_, 1, outcome);
+    const std::exception_ptr thrown = commit(lock, std::span(&alone, 1), outcome);
     last_commit_ = std::chrono::nanoseconds(0);
     pass_on(lock);
     if (thrown) {
@@ -129,20 +118,14 @@ class GroupCommit {
     return outcome;
   }
 
-  // Adds the items to the batch that is open, or begins one. Changes nothing if memory runs out.
-  std::shared_ptr<Batch> join(std::span<Item> items) {
-    const bool begins =
-        open_.empty() || open_.back()->items.size() + items.size() > max_batch_items_;
+  // Adds the item to the batch that is open, or begins one. Changes nothing if memory runs out.
+  std::shared_ptr<Batch> join(Item& item) {
+    const bool begins = open_.empty() || open_.back()->items.size() >= max_batch_items_;
     std::shared_ptr<Batch> batch = begins ? std::make_shared<Batch>() : open_.back();
-    const std::size_t before = batch->items.size();
-    batch->items.resize(before + items.size());
-    for (std::size_t i = 0; i < items.size(); ++i) {
-      batch->items[before + i] = &items[i];
-    }
+    batch->items.push_back(&item);
     if (begins) {
       open_.push_back(batch);
     }
-    ++batch->callers;
     ++waiting_;
     return batch;
   }
@@ -168,12 +151,12 @@ class GroupCommit {
 
   // Commits the batch at the front.
   void lead(std::unique_lock<std::mutex>& lock, Batch& batch) {
-    VARVE_ASSERT(is_next(batch) && !batch.taken && waiting_ >= batch.callers);
+    VARVE_ASSERT(is_next(batch) && !batch.taken && waiting_ >= batch.items.size());
     batch.taken = true;
     open_.pop_front();
-    waiting_ -= batch.callers;
+    waiting_ -= batch.items.size();
     const auto begun = std::chrono::steady_clock::now();
-    const std::exception_ptr thrown = commit(lock, batch.items, batch.callers, batch.outcome);
+    const std::exception_ptr thrown = commit(lock, batch.items, batch.outcome);
     batch.refused = thrown != nullptr;
     last_commit_ = std::chrono::steady_clock::now() - begun;
     pass_on(lock);
@@ -185,7 +168,7 @@ class GroupCommit {
 
   // Returns what `commit_` threw, if anything.
   std::exception_ptr commit(std::unique_lock<std::mutex>& lock, std::span<Item* const> items,
-                            std::size_t callers, Result<void>& outcome) {
+                            Result<void>& outcome) {
     VARVE_ASSERT(!committing_ && !poisoned_);
     committing_ = true;
     lock.unlock();
@@ -198,7 +181,7 @@ class GroupCommit {
     lock.lock();
     committing_ = false;
     // Whoever has come meanwhile is there already when the next batch begins.
-    expected_ = callers + waiting_;
+    expected_ = items.size() + waiting_;
     poisoned_ = thrown || !outcome;
     return thrown;
   }
@@ -229,9 +212,8 @@ class GroupCommit {
   std::size_t max_batch_items_;
   mutable std::mutex mutex_;  // guards what follows, and the batches until they are taken
   std::deque<std::shared_ptr<Batch>> open_;  // the next to be committed first
-  std::vector<Item*> alone_;
-  std::size_t waiting_ = 0;   // callers in open batches
-  std::size_t expected_ = 0;  // callers that the last batch served or kept waiting
+  std::size_t waiting_ = 0;                  // callers in open batches
+  std::size_t expected_ = 0;                 // callers that the last batch served or kept waiting
   std::chrono::nanoseconds last_commit_{0};
   bool committing_ = false;
   bool poisoned_ = false;

@@ -91,24 +91,6 @@ TEST_P(GroupCommitOf, ManyThreadsShareBatchesAndEachKeepsItsOrder) {
   EXPECT_LT(log.batches.load(), callers * k_each);
 }
 
-TEST(GroupCommit, ItemsOfOneCallStayTogether) {
-  SimulatedFileSystem files(SimulatedFileSystem::Options{nullptr, false});
-  LineLog log(files);
-  std::vector<std::jthread> threads;
-  for (int t = 0; t < 4; ++t) {
-    threads.emplace_back([&, t] {
-      for (int i = 0; i < 20; ++i) {
-        std::vector<Line> three(3, Line{std::string(1, static_cast<char>('a' + t)), 0});
-        EXPECT_TRUE(log.queue.submit(std::span(three)));
-        EXPECT_EQ(three[2].offset, three[0].offset + 2);
-      }
-    });
-  }
-  threads.clear();
-  EXPECT_EQ(files.get("/log")->size(), 240U);
-  EXPECT_TRUE(log.queue.submit(std::span<Line>()));
-}
-
 TEST(GroupCommit, ABatchKeepsToItsLimit) {
   std::vector<std::size_t> sizes;
   std::atomic<int> waiting = 0;

@@ -544,11 +544,6 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
         report.path = path;
         report.format = "kladde";
         report.verdict = verified.verdict;
-        if (source.has_transactions_in_partial_page) {
-          sink.add(aside(Severity::warning, word::partial_page,
-                         source.stored_bytes - source.stored_bytes % k_page_bytes,
-                         "the partial last page has transactions, which only a salvage reads"));
-        }
         std::uint64_t first_epoch = 0;
         if (output != nullptr) {
           VARVE_ASSIGN(first_epoch, first_epoch_of_copy(files, source, request, report));

@@ -143,8 +143,6 @@ Result<void> examine_cut(SalvageSource& source, const LookedAtWorld& newest) {
   source.is_journal_cut_off =
       source.is_journal_cut_off || journal.stop == StopReason::pointer_past_end ||
       journal.stop == StopReason::next_past_end || std::ranges::any_of(journal.reached, is_cut);
-  source.has_transactions_in_partial_page =
-      journal.transactions != 0 && std::ranges::any_of(journal.pages, is_cut);
   return {};
 }
 

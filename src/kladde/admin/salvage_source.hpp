@@ -49,9 +49,8 @@ struct SalvageSource {
   std::uint64_t undone_records = 0;  // that it lacks otherwise; 0 if the headers do not say
   // The file was shortened, and the newest journal may have been in the part that is gone.
   bool is_journal_cut_off = false;
-  // `file` completes a partial last page with zeros. Readers ignore that page.
+  // `file` completes a partial last page with zeros.
   std::uint64_t stored_bytes = 0;
-  bool has_transactions_in_partial_page = false;
   // The other header's world, unless the newer one was taken, as it stands, and all of it holds:
   // then nothing is missing. What only this world has goes to lost+found.
   std::optional<LookedAtWorld> other;

@@ -203,7 +203,9 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   model::VerdictSink findings(&out);
   bool is_hinted = false;
   bool only_data_pages = true;  // were complained about
+  bool is_journal_cut = false;
   model::FindingTap tables(&findings, [&](Finding& finding) {
+    is_journal_cut = is_journal_cut || finding.code == word::partial_page;
     only_data_pages = only_data_pages &&
                       (finding.severity != Severity::error || finding.unit == k_data_page_unit);
     // The first complaint about the table says if the other dialect would read it.
@@ -239,13 +241,17 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   State state(world->allocations, max_pieces());
   load.sum_journal_pages = !request.quick && world->header.schema_table != 0;
   VARVE_ASSIGN(const Journal journal, replay_journal(*file_, *world, load, policy, state));
-  report_tail(journal, findings);
+  if (!is_journal_cut) {
+    report_tail(journal, findings);
+  }
   VARVE_TRY(report_newer_after_damage(*file_, *world, load, journal, findings));
   VARVE_ASSIGN(const bool told, note_hidden_state(*file_, *world, journal, findings));
   if (!told) {
     VARVE_TRY(note_slots(*file_, *world, findings));
   }
-  note_partial_page(*world, findings);
+  if (!is_journal_cut) {
+    note_partial_page(*world, findings);
+  }
   note_unsized(*world, dialect_, findings);
   if (findings.verdict() == Verdict::clean || findings.verdict() == Verdict::torn) {
     for (Finding& finding : dangling_roots(*world, state)) {
@@ -271,7 +277,7 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   report.counts.bytes = world->bytes_checked + journal.stream_bytes;
   report.intact_records = journal.records;
   report.lost_records = journal.malformed - journal.newer + (journal.corrupt ? 1 : 0);
-  report.unknown_records = journal.went_on || told ? 1 : 0;
+  report.unknown_records = journal.went_on || told || is_journal_cut ? 1 : 0;
   report.verdict = findings.verdict();
   const std::uint64_t data_bytes = world->data_uses.size() * k_page_bytes;
   if (proven != nullptr) {

@@ -49,6 +49,11 @@ Result<void> PageReader::read(std::uint64_t number) {
     VARVE_ASSIGN(const std::size_t got,
                  file_->read_at({own_.bytes.get(), pages * k_page_bytes}, number * k_page_bytes));
     own_.count = got / k_page_bytes;
+    if (got % k_page_bytes != 0 && number + own_.count + 1 == page_count_) {
+      // No writer leaves a partial page. The caller has asked for what a cut has left of it.
+      ++own_.count;
+      std::fill(&own_.bytes[got], own_.bytes.get() + own_.count * k_page_bytes, std::byte{0});
+    }
     const std::uint64_t end = number + own_.count;
     if (threads_ > 1 && full_windows_ == k_windows_before_ahead && end < page_count_) {
       ahead_ = std::make_unique<PageAhead>(*file_, end, page_count_);

@@ -21,8 +21,8 @@ class PageReader {
 
   std::uint64_t page_count() const { return page_count_; }
   const io::File& file() const { return *file_; }
-  // The bytes of a page, good until the next call. The page must be below page_count(); if the file
-  // has become shorter since, ErrorCode::locked, reason "changed".
+  // The bytes of a page below page_count(), good until the next call. Zeros complete the last one
+  // if it is partial. If the file is shorter still, ErrorCode::locked, reason "changed".
   Result<base::ByteSpan> page(std::uint64_t number);
   // The CRC-32C of the page that page() gave last, up to its trailer's checksum, if it was made
   // while the page was read ahead.

@@ -125,13 +125,11 @@ Result<StoreStatus> StoreCore::load_read_only(const Use& use) {
   return status;
 }
 
-// Page 1 may be absent (section 3); it is a header slot all the same and never handed out. What is
-// there of it goes first: with zeros behind, it could become a header that governs.
+// Page 1 may be absent (section 3); it is a header slot all the same and never handed out.
 Result<void> StoreCore::make_slots(World& world) {
   if (world.page_count >= k_slot_count) {
     return {};
   }
-  VARVE_TRY(file->truncate(world.page_count * k_page_bytes));
   VARVE_TRY(file->allocate(world.page_count * k_page_bytes,
                            (k_slot_count - world.page_count) * k_page_bytes));
   world.page_count = k_slot_count;

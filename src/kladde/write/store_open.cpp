@@ -45,6 +45,14 @@ Result<void> sync_name(io::FileSystem& files, const std::string& path) {
   return io::sync_parent(files, io::resolve_last_component(files, path));
 }
 
+// A partial last page must go before the file grows. With zeros after it, it could become a header
+// that governs. And a power failure could keep a transaction in it but lose the file's new length,
+// which would look like a cut. The replay has refused the file if that page has one already.
+Result<void> drop_partial_page(io::File& file, const World& world) {
+  const std::uint64_t partial_bytes = world.file_bytes % k_page_bytes;
+  return partial_bytes == 0 ? Result<void>() : file.truncate(world.file_bytes - partial_bytes);
+}
+
 Result<void> load_for_writing(io::FileSystem& files, Store& store, const StoreCore::Use& use) {
   StoreCore& core = StoreCore::of(store);
   core.signals.hold(k_writer_signal);
@@ -65,6 +73,7 @@ Result<void> load_for_writing(io::FileSystem& files, Store& store, const StoreCo
   if (use.accept) {
     VARVE_TRY(use.accept(store));
   }
+  VARVE_TRY(drop_partial_page(*core.file, *world));
   VARVE_TRY(core.make_slots(*world));
   // The governing header may not be durable yet: no page may be reused before it is.
   VARVE_TRY(core.file->data_sync());

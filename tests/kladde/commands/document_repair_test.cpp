@@ -150,6 +150,40 @@ TEST_F(DocumentRepair, ACutThatTakesTheJournalIsALoss) {
   EXPECT_FALSE(counts(salvage().report.consequences).contains("changes_undone"));
 }
 
+TEST_F(DocumentRepair, ACutThatLeavesTransactionsInAPartialPageIsDamage) {
+  // The partial page is the journal's first, and then one that a transaction leads to.
+  for (const int count : {65, 250}) {
+    SCOPED_TRACE(count);
+    std::ignore = files.erase("/d");
+    must(add(0, 60).sync());
+    Stock reader = must(Stock::open(files, "/d", {.read_only = true}));
+    must(add(60, count).sync());
+    const Place end = must(open_strictly(files, "/d")).journal.stop_place;
+    ASSERT_EQ(end.page + 1, world().page_count);
+    must(files.set_size("/d", end.file_offset() - 20));  // within the last change
+    const base::Bytes cut = must(files.get("/d"));
+
+    const VerifyReport verified = verify();
+    EXPECT_EQ(verified.verdict, Verdict::damaged);
+    EXPECT_EQ(verified.unknown_records, 1U);
+    ASSERT_EQ(findings.findings().size(), 1U);
+    EXPECT_EQ(findings.findings().front().code, word::partial_page);
+    EXPECT_EQ(findings.findings().front().index, end.page);
+
+    EXPECT_EQ(reader.refresh().error().reason, word::partial_page);
+    EXPECT_EQ(Stock::open(files, "/d", {.read_only = true}).error().reason, word::partial_page);
+    EXPECT_EQ(Stock::open(files, "/d").error().reason, word::partial_page);
+    EXPECT_EQ(Store::open(files, "/d").error().reason, word::partial_page);
+    EXPECT_EQ(kladde().recover(files, "/d", {}).error().reason, word::partial_page);
+    EXPECT_EQ(kladde().compact(files, "/d", {}).error().reason, word::partial_page);
+    EXPECT_EQ(must(files.get("/d")), cut);
+
+    const std::string copy = "/copy" + std::to_string(count);
+    EXPECT_TRUE(counts(salvage({}, copy).report.consequences).contains("changes_undone"));
+    EXPECT_EQ(entries(copy), count - 1U);
+  }
+}
+
 TEST_F(DocumentRepair, AZeroedOlderHeaderIsNoDamage) {
   must(add(0, 300).close());
   must(add(300, 301).sync());

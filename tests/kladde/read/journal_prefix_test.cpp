@@ -47,6 +47,14 @@ struct JournalStore {
     return static_cast<std::size_t>(
         std::ranges::count_if(ends, [&](const Place& end) { return order(end) <= order(here); }));
   }
+  // A checksum that loses only zeros is still intact.
+  std::size_t intact_after_cut(std::uint64_t size) const {
+    while (size % k_page_bytes != 0 && bytes[size] == std::byte{0}) {
+      ++size;
+    }
+    return static_cast<std::size_t>(
+        std::ranges::count_if(ends, [&](const Place& end) { return end.file_offset() <= size; }));
+  }
   std::size_t whole_in_pages(std::uint64_t count) const {
     return static_cast<std::size_t>(
         std::ranges::count_if(ends, [&](const Place& end) { return end.page < count; }));
@@ -70,10 +78,14 @@ TEST(JournalPrefix, CutAtEveryByte) {
           look.code = opened ? "" : opened.error().reason;
           return look;  // the cut takes pages of the world
         }
+        const std::size_t whole = store.whole_in_pages(size / k_page_bytes);
+        if (store.intact_after_cut(size) > whole) {  // opening would drop those of the partial page
+          look.code = opened ? "" : opened.error().reason;
+          EXPECT_EQ(look.code, word::partial_page) << size;
+          return look;
+        }
         EXPECT_TRUE(opened) << size;
         if (opened) {
-          // A page that is not whole is not there.
-          const std::size_t whole = store.whole_in_pages(size / k_page_bytes);
           EXPECT_EQ(opened->journal.transactions, whole) << size;
           EXPECT_EQ(difference(opened->recovered, store.script.states[1 + whole]), "") << size;
           EXPECT_GE(whole, last);

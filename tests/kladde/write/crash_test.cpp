@@ -175,6 +175,22 @@ TEST(FlushInterruption, NoCrashTurnsABlankSlotIntoALostHeader) {
                    Script("ccfc", 33, k_large, {{1, "tea"}}));
 }
 
+TEST(FlushInterruption, NoCrashTurnsAPartialPageIntoACut) {
+  // The journal will begin in this page, and its first transactions fit into the stored part.
+  io::SimulatedFileSystem files(empty_image(), {});
+  must(files.set_size(k_path, (k_slot_count + 1) * k_page_bytes - 1));
+  files.settle();
+  const Script script("ccscfc", 34, k_small);
+  const CrashOutcome outcome = every_crash(
+      files.image(), std::cref(script),
+      [&](io::SimulatedFileSystem& after, const Claim& claim) {
+        return script.check(after, claim);
+      },
+      crash_options(2000));
+  EXPECT_EQ(outcome.problems, 0U) << outcome.first_problem;
+  EXPECT_GT(outcome.report.states, 3U);
+}
+
 TEST(FailingSync, AnyFailingCallLeavesATransactionBoundary) {
   Table table = CallOutcome::make_table("kladde: the store against every failing call");
   const auto expect_kept = [&](const char* operation, const io::simulated::Image& image,

@@ -15,6 +15,7 @@
 #include "arena/read/log_walk.hpp"
 #include "arena/read/prove_run.hpp"
 #include "arena/state/checkpoint.hpp"
+#include "arena/write/journal.hpp"
 #include "arena/write/write_back.hpp"
 #include "base/format.hpp"
 #include "base/reasons.hpp"
@@ -70,11 +71,28 @@ std::optional<Finding> unfinished_batch_note(const StoreMap& map, const WalkOpti
   return note;
 }
 
-// The usual remedy for a torn log is `recover`, which needs the manifest.
-void note_refused_recovery(const StoreMap& map, Verdict verdict, FindingSink& findings) {
-  if (verdict == Verdict::torn && map.lacks_manifest()) {
-    findings.add(note_finding("recovery-refused", map.live_prefix + std::string(k_manifest_name),
+// The usual remedy for a torn log is `recover`, which needs the manifest, and the number of the
+// log's end if there are consumers.
+void note_refused_recovery(const StoreMap& map, const WalkOptions& options, Verdict verdict,
+                           FindingSink& findings) {
+  if (verdict != Verdict::torn) {
+    return;
+  }
+  if (map.lacks_manifest()) {
+    findings.add(note_finding(k_recovery_refused, map.live_prefix + std::string(k_manifest_name),
                               "without a valid manifest, the log needs `varve repair`"));
+    return;
+  }
+  if (!map.store_is_arena || map.refusal || map.segments.empty()) {
+    return;
+  }
+  const auto fences =
+      plan_write_back(map, options, BrokenTail::cut).and_then([&](const auto& plan) {
+        return fence_consumers(map, plan, true);
+      });
+  if (!fences && fences.error().reason == k_recovery_refused) {
+    findings.add(note_finding(k_recovery_refused, map.segment_path(map.segments.back()),
+                              fences.error().message));
   }
 }
 
@@ -414,7 +432,7 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
     for (std::size_t i = 0; i < map_.segments.size(); ++i) {
       VARVE_TRY(quick_segment(map_, i, options, indexed, report, findings));
     }
-    note_refused_recovery(map_, report.verdict, findings);
+    note_refused_recovery(map_, options, report.verdict, findings);
     return report;
   }
 
@@ -457,7 +475,7 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
       findings.add(*std::move(note));
     }
   }
-  note_refused_recovery(map_, report.verdict, findings);
+  note_refused_recovery(map_, options, report.verdict, findings);
   receipt.finish();
   return report;
 }

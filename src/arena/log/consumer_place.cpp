@@ -18,6 +18,7 @@
 #include "model/consequences.hpp"
 #include "model/effect.hpp"
 #include "model/lost_consumer.hpp"
+#include "model/repair_advice.hpp"
 
 namespace varve::arena {
 
@@ -204,13 +205,27 @@ Result<WriteReport> remove_consumer(const StoreMap& map, const std::string& name
   return report;
 }
 
-// For a log whose end cannot be counted: the consumer's place, if the records up to it can be
-// counted and end before `last`. Otherwise the first record.
-std::uint64_t place_before_damage(const PlaceFile& file, const NumberedLog& log, LogPlace last) {
-  const std::uint64_t number = std::max(file.number_in(log.generation), log.first_number);
-  const std::uint64_t ordinal = number - log.run.first_number;
-  const auto mark = log.seek(RecordIndex::at_ordinal(ordinal));
-  return mark && mark->ordinal == ordinal && mark->place <= last ? number : log.run.first_number;
+// The number that the writer will give the record at `end`, which follows `last_frames` in the last
+// segment. ErrorCode::damaged with the reason k_recovery_refused if the writer will have none.
+Result<std::uint64_t> number_at_end(const NumberedLog& log, LogPlace end,
+                                    std::uint64_t last_frames) {
+  const LogPlace last{end.segment, 0};
+  if (const auto start = log.seek(RecordIndex::at_place(last)); start && start->place == last) {
+    return log.run.first_number + start->ordinal + last_frames;
+  }
+  // A lazy drop may have noted a place in the last segment, from which the count can begin.
+  const auto mark = log.seek(RecordIndex::at_place(end));
+  if (mark && mark->place == end) {
+    return log.run.first_number + mark->ordinal;
+  }
+  if (!mark && mark.error().code != ErrorCode::damaged) {
+    return std::unexpected(mark.error());
+  }
+  return fail(ErrorCode::damaged, k_recovery_refused,
+              "the log's end needs recovery, but earlier damage hides its record number, so the "
+              "consumers could not keep their places; run `" +
+                  model::repair_command(log.path) + '`',
+              log.path);
 }
 
 Result<ConsumerSurvey> survey_places(const std::vector<PlaceFile>& places, const StoreMap& map) {
@@ -349,7 +364,7 @@ Result<void> fence_before_trim(const io::Directory& arena, const NumberedLog& lo
   return {};
 }
 
-Result<std::vector<WriteReport::Action>> fence_before_recovery(const StoreMap& map,
+Result<std::vector<WriteReport::Action>> fence_before_recovery(const StoreMap& map, LogPlace end,
                                                                std::uint64_t last_frames,
                                                                bool has_lost, bool dry_run) {
   std::vector<WriteReport::Action> actions;
@@ -358,20 +373,18 @@ Result<std::vector<WriteReport::Action>> fence_before_recovery(const StoreMap& m
     return actions;
   }
   const NumberedLog log = NumberedLog::of(map);
-  const LogPlace last{log.run.last_segment, 0};
-  const auto counted = log.seek(RecordIndex::at_place(last));
-  const bool is_counted = counted && counted->place == last;
-  const std::uint64_t end =
-      log.run.first_number + (is_counted ? counted->ordinal + last_frames : 0);
+  const auto end_number = number_at_end(log, end, last_frames);
   for (const PlaceFile& file : places) {
     VARVE_TRY(has_lost ? require_readable(file, log.path) : Result<void>());
-    if (!file.is_valid() || !(has_lost || (is_counted && file.number_in(log.generation) > end))) {
+    if (!file.is_valid() ||
+        !(has_lost || (end_number && file.number_in(log.generation) > *end_number))) {
       continue;
     }
+    // A ceiling above the end would skip records, and one below it would repeat them.
+    VARVE_ASSIGN(const std::uint64_t limit, Result<std::uint64_t>(end_number));
     // After a loss every consumer gets a ceiling, since it may be about to save a later place.
     // Without one, nothing shows that this consumer has taken any record of this log.
     Fence fence = *file.fence;
-    const std::uint64_t limit = is_counted ? end : place_before_damage(file, log, last);
     fence.ceiling = std::min(file.ceiling_in(log.generation), limit);
     ++fence.serial;
     fence.is_void = fence.is_void || !has_lost;

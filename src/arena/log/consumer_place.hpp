@@ -39,6 +39,7 @@ struct Place {
 };
 
 inline constexpr const char* k_consumer_place = "consumer-place";
+inline constexpr const char* k_recovery_refused = "recovery-refused";
 
 // ErrorCode::damaged with the reason k_consumer_place if the consumer cannot continue.
 Result<Place> judge_place(const PlaceFile& file, const NumberedLog& log);
@@ -53,9 +54,10 @@ Result<void> require_bare_log(const StoreMap& map);
 // Precedes the removal of the records before `removed_end`, and of later ones if it `truncates`.
 Result<void> fence_before_trim(const io::Directory& arena, const NumberedLog& log,
                                std::uint64_t removed_end, bool truncates);
-// Precedes the recovery of a log that then has `last_frames` in its last segment. `has_lost`: it
-// may have had more.
-Result<std::vector<WriteReport::Action>> fence_before_recovery(const StoreMap& map,
+// Precedes the recovery of a log that then ends at `end`, with `last_frames` in its last segment.
+// `has_lost`: it may have had more. If damage then hides the number of that end, the result is
+// ErrorCode::damaged with the reason k_recovery_refused, and no place is changed.
+Result<std::vector<WriteReport::Action>> fence_before_recovery(const StoreMap& map, LogPlace end,
                                                                std::uint64_t last_frames,
                                                                bool has_lost, bool dry_run);
 

@@ -95,9 +95,9 @@ Result<std::vector<WriteReport::Action>> fence_consumers(const StoreMap& map,
   if (!map.store_is_arena || map.segments.empty()) {
     return {};
   }
-  const bool has_lost =
-      plan.torn || plan.behind || map.lost_durable_end({map.segments.back().number, plan.tail.end});
-  return fence_before_recovery(map, plan.tail.frames, has_lost, dry_run);
+  const LogPlace end{map.segments.back().number, plan.tail.end};
+  const bool has_lost = plan.torn || plan.behind || map.lost_durable_end(end);
+  return fence_before_recovery(map, end, plan.tail.frames, has_lost, dry_run);
 }
 
 bool outdates_caches(const StoreMap& map, const WriteBackPlan& plan, Consent consent) {

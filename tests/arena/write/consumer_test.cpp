@@ -328,6 +328,77 @@ TEST_F(ArenaPlace, ARecoveryLowersAPlaceThatIsSavedAfterIt) {
   EXPECT_EQ(journal_->drop_consumed().value().dropped, 6U);
 }
 
+// A log of several segments whose consumer has reached the last one.
+class ArenaPlaceAfterDamage : public ArenaPlace {
+ protected:
+  static constexpr std::uint64_t k_records = 70;
+  static constexpr std::uint64_t k_taken = 67;
+
+  void SetUp() override {
+    for (std::uint64_t record = 0; record < k_records; ++record) {
+      ASSERT_TRUE(extend_log(*journal_, 1));
+    }
+    ASSERT_EQ(take(*mailer_, k_taken).end, k_taken);
+    frames_ = read_log(files_, "/log", *geometry_of(3));
+    ASSERT_EQ(frames_.at(k_taken - 2).place.segment, frames_.back().place.segment);
+  }
+  void cut(std::uint64_t record, std::uint64_t kept_bytes) {
+    const LogPlace place = frames_.at(record).place;
+    ASSERT_TRUE(files_.set_size("/log/" + segment_name(place.segment), place.offset + kept_bytes));
+  }
+  // A crash tears `torn`, and its segment is no longer known to be durable.
+  void crash_in(std::uint64_t torn) {
+    journal_.reset();
+    mailer_.reset();
+    cut(torn, k_header_bytes / 2);
+    ASSERT_TRUE(files_.erase("/log/committed_end") && files_.erase("/log/.varve-counts"));
+  }
+  std::string next_payload() {
+    mailer_ = open_consumer(files_, "mailer");
+    return std::string(base::as_text(mailer_->read_batch(1).value().front().payload));
+  }
+
+  std::vector<LogFrame> frames_;
+};
+
+TEST_F(ArenaPlaceAfterDamage, ARecoveryThatCannotCountLeavesItToTheSalvage) {
+  crash_in(k_records - 1);
+  cut(5, 0);
+  const std::string place = text_of_file(files_, k_mailer_place);
+  const auto refused = open_standalone(files_);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().reason, "recovery-refused");
+  EXPECT_THAT(refused.error().message, HasSubstr("`varve repair /log`"));
+  EXPECT_EQ(text_of_file(files_, k_mailer_place), place);
+  FindingList findings;
+  ASSERT_TRUE(model::salvage_in_place(format(), files_, "/log", {}, findings));
+  ASSERT_TRUE(open_standalone(files_));
+  EXPECT_EQ(next_payload(), crash_payload(k_taken));
+}
+
+TEST_F(ArenaPlaceAfterDamage, VerifyDoesNotAdviseARecoveryThatCannotCount) {
+  const auto first_of_last = static_cast<std::uint64_t>(
+      std::ranges::find(frames_, LogPlace{frames_.back().place.segment, 0}, &LogFrame::place) -
+      frames_.begin());
+  crash_in(first_of_last);
+  cut(first_of_last - 2, 0);  // without a later seq, this is no certain loss
+  const Verified seen = verify(files_, "/log");
+  EXPECT_EQ(seen.report.verdict, Verdict::torn);
+  EXPECT_THAT(seen.words(), HasSubstr("recovery-refused"));
+  EXPECT_EQ(format().recover(files_, "/log", {}).error().reason, "recovery-refused");
+}
+
+TEST_F(ArenaPlaceAfterDamage, ARecoveryCountsFromALazyDrop) {
+  files_.limit_space(0);  // the drop cannot remove the earlier segments
+  ASSERT_TRUE(journal_->drop_before_number(k_taken - 1));
+  files_.limit_space(std::nullopt);
+  crash_in(k_records - 1);
+  cut(5, 0);
+  EXPECT_EQ(open_standalone(files_).value()->numbers().value(),
+            (RecordNumbers{k_taken - 1, k_records - 1}));
+  EXPECT_EQ(next_payload(), crash_payload(k_taken));
+}
+
 TEST_F(ArenaPlace, ARestartSkipsNothingSilently) {
   take(*mailer_, 4);
   ASSERT_TRUE(journal_->restart_at(500) && extend_log(*journal_, 3));

@@ -166,6 +166,32 @@ class Failover(Unattended):
         self.record(self.host(events).url, "--switch-source", "--limit", 1000)
         self.assertEqual(self.keys(), list(range(2000)))
 
+    def fail_over_without_revisions(self, events, recorded, lag_us=0):
+        """Checks that the archive then has the state of all the events."""
+        events = [event | {"rev": ""} for event in events]
+        first = self.host(events[:recorded], start_us=NOW_US - 3600 * 10**6 + lag_us)
+        self.record(first.url, "--from", 1, "--limit", recorded)
+        varve("compact", self.copy)
+        other = self.host([*events, commit(9999, "did:plc:bob")], first=5000)
+        recorder = self.start("record", other.url, self.copy, "--switch-source")
+        self.wait_for_key(recorder, 9999)
+        expected = {event["rkey"]: event.get("record") for event in other.events}
+        state = map(json.loads, varve("state", self.copy).stdout.splitlines())
+        self.assertEqual({row["rkey"]: row["record"] for row in state},
+                         {key: record for key, record in expected.items() if record})
+
+    def test_a_rewind_without_revisions_ends_in_the_state_of_the_stream(self):
+        on, off = (commit(1, operation="update", record={"text": text}) for text in ("on", "off"))
+        recorded = [commit(0), commit(1), commit(2), commit(2, operation="delete"), commit(3),
+                    commit(3, operation="delete"), off, on]
+        later = [off, on, commit(3), commit(2), commit(2, operation="delete")]
+        self.fail_over_without_revisions(recorded + later, len(recorded))
+
+    def test_an_update_without_a_revision_does_not_show_that_a_rewind_was_long_enough(self):
+        events = [commit(n) for n in range(1000)]
+        events[1::10] = [commit(0, operation="update")] * 100
+        self.fail_over_without_revisions(events, 300, lag_us=300_500_000)
+
     def test_a_host_that_begins_later_leaves_a_recorded_gap(self):
         self.record(self.host([commit(n) for n in range(10)]).url, "--from", 1, "--limit", 10)
         late = self.host([commit(n) for n in range(90, 99)], start_us=NOW_US - 600 * 10**6)

@@ -16,9 +16,11 @@ namespace {
 
 // The keys besides the hashes of a row's content and path. Each is combined with another hash.
 enum class LedgerFact : std::uint8_t {
-  replaced = 1,  // of a path
-  sync_rev,      // of a sync's seq
-  newest,        // of an account, like the rest
+  replaced = 1,   // of a path
+  unordered_row,  // likewise
+  sync_rev,       // of a sync's seq
+  newest,         // of an account, like the rest
+  unordered,
   sync,
   deletion,
   status,
@@ -54,9 +56,16 @@ Result<void> AccountLedger::index_row(const jss::Event& row) {
   const std::uint64_t account = account_hash(row);
   const Revision rev = revision_of(row.rev);
   const jss::MaxTable::Value place{row.seq, static_cast<std::uint64_t>(mark.time_us)};
+  const bool is_unordered = lacks_revision(row);
+  // A refetch may append a delete without a revision, which says nothing about the stream.
+  if (is_unordered && is_placed(row.seq)) {
+    index_->has_unordered = true;
+    VARVE_TRY(table.raise(ledger_key(LedgerFact::unordered, account), place));
+  }
   if (jss::is_commit(row.kind)) {
     const std::uint64_t path = path_hash(row);
-    VARVE_TRY(table.raise(path, rev));
+    VARVE_TRY(is_unordered ? table.raise(ledger_key(LedgerFact::unordered_row, path), place)
+                           : table.raise(path, rev));
     VARVE_TRY(table.raise(ledger_key(LedgerFact::newest, account), rev));
     if (is_replacement(row.kind)) {
       VARVE_TRY(table.raise(ledger_key(LedgerFact::replaced, path), place));
@@ -180,9 +189,18 @@ Result<AccountFacts> AccountLedger::read_facts(const jss::Event& event, const Ro
   VARVE_ASSIGN(const auto copy, table.get(mark.content));
   facts.copy_seq = copy.high;
   facts.copy_us = static_cast<std::int64_t>(copy.low);
+  facts.is_unordered = lacks_revision(event);
+  if (!facts.is_unordered && index_->has_unordered) {
+    VARVE_ASSIGN(const auto unordered, table.get(ledger_key(LedgerFact::unordered, account)));
+    facts.is_unordered = unordered.high != 0;
+  }
   if (jss::is_commit(event.kind)) {
     const std::uint64_t path = path_hash(event);
     VARVE_ASSIGN(facts.record_rev, table.get(path));
+    if (facts.is_unordered) {
+      VARVE_ASSIGN(const auto last, table.get(ledger_key(LedgerFact::unordered_row, path)));
+      facts.unordered_seq = last.high;
+    }
     if (facts.record_rev >= facts.rev) {
       VARVE_ASSIGN(const auto replaced, table.get(ledger_key(LedgerFact::replaced, path)));
       facts.replaced_seq = replaced.high;
@@ -222,7 +240,9 @@ Result<AccountFacts> AccountLedger::facts_of(const jss::Event& event, const RowM
   // A sync ends records of any age, so it is worth every search.
   const bool is_worth =
       is_old ? is_affordable || is_sync(event.kind) : is_affordable && search == Search::always;
-  if (search == Search::never || !is_worth || index_->first_seq == 0 ||
+  // Such an event is stored again whatever the earlier rows say.
+  const bool is_settled = facts.is_unordered && facts.copy_seq != 0;
+  if (search == Search::never || !is_worth || is_settled || index_->first_seq == 0 ||
       apply_account_rule(facts) != Ruling::store || !jss::is_did(event.did)) {
     return facts;
   }

@@ -48,6 +48,7 @@ class AccountLedger {
     std::uint64_t first_seq = UINT64_MAX;  // 0: it has all rows
     Revision horizon = {};                 // a typical revision at that row
     RowMark latest = {};
+    bool has_unordered = false;  // spares a lookup per event while all rows have revisions
     std::uint64_t added = 0;
     std::uint64_t events = 0;  // that were judged since cover_since()
     std::uint64_t vain_searches = 0;

@@ -20,8 +20,17 @@ bool states_records(const AccountFacts& f) {
   return jss::is_materialization(f.kind) || is_sync(f.kind);
 }
 
+// Whether the recorded copy of a commit is known to be the last statement about its record.
+bool is_current(const AccountFacts& f) {
+  return f.copy_seq == f.unordered_seq && f.record_rev == Revision() && f.copy_seq > account_end(f);
+}
+
 // The first case that applies decides. Any other event is stored.
 constexpr std::array k_account_cases = std::to_array<DecisionCase<AccountFacts, Ruling>>({
+    // The event may be new. If it is old, the replay stores the later ones again too.
+    {[](const AccountFacts& f) { return f.is_unordered && has_revision(f) && !is_current(f); },
+     Ruling::store},
+    {[](const AccountFacts& f) { return f.is_unordered && has_revision(f); }, Ruling::repeat},
     // The account was deleted later. A delete revives nothing, so it may still be stored.
     {[](const AccountFacts& f) { return states_records(f) && f.precedes_deletion; },
      Ruling::superseded},
@@ -75,6 +84,15 @@ std::string revision_text(Revision rev) {
     }
   }
   return bytes.substr(1, static_cast<std::uint8_t>(bytes[0]));
+}
+
+bool lacks_revision(const jss::Event& event) {
+  if (!jss::is_commit(event.kind) && !is_sync(event.kind)) {
+    return false;
+  }
+  const auto is_digit = [](char one) { return one >= '0' && one <= '9'; };
+  const bool is_number = !event.rev.empty() && std::ranges::all_of(event.rev, is_digit);
+  return !is_number && jss::tid_time_us(event.rev) == 0;
 }
 
 Ruling apply_account_rule(const AccountFacts& facts) {

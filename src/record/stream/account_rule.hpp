@@ -8,6 +8,10 @@
 //
 // It needs no row that a compaction removes, since the row that caused the removal stays and
 // decides in its place.
+//
+// Without revisions, an old event cannot be distinguished from a new one with the same content, and
+// only the stream orders an account's events. Each one is then stored unless it changes nothing, so
+// the archive follows the replay, and ends in the stream's state.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +19,7 @@
 #include <string_view>
 
 #include "jss/state/max_table.hpp"
+#include "varve/jss_event.hpp"
 
 namespace varve::serve {
 
@@ -22,6 +27,8 @@ namespace varve::serve {
 using Revision = jss::MaxTable::Value;
 Revision revision_of(std::string_view text);
 std::string revision_text(Revision rev);
+// Whether this is a commit or a sync whose revision gives no order: neither a TID nor a number.
+bool lacks_revision(const jss::Event& event);
 
 // What the archive says about an event and its account. A seq is the archive's; 0 means none.
 struct AccountFacts {
@@ -42,6 +49,9 @@ struct AccountFacts {
   bool has_returned = false;     // since then
   std::uint64_t active_seq = 0;  // the account's last status, unless that hides it
   std::int64_t active_us = 0;
+
+  bool is_unordered = false;        // the event, or a streamed row of its account, lacks a revision
+  std::uint64_t unordered_seq = 0;  // the last row of its record that lacks one
 
   // Where revisions give no order, the place in the replay does.
   bool precedes_deletion = false;

@@ -152,8 +152,11 @@ Flow<> Overlap::seek(const jss::Event& event, const RowMark& mark) {
   // A feed fetches events from before its first row, and a lost note no longer names their rows.
   const bool may_be_fetched = options_.orders != nullptr && mark.time_us < first_row_us_ &&
                               !ledger_.is_noted(facts.copy_seq);
-  const bool is_repeat =
-      !is_resync_row(event, facts) && ledger_.is_placed(facts.copy_seq) && !may_be_fetched;
+  // Without a revision, a new update or delete often equals an old one.
+  const bool may_be_new =
+      lacks_revision(event) && is_replacement(event.kind) && mark.time_us != facts.copy_us;
+  const bool is_repeat = !is_resync_row(event, facts) && ledger_.is_placed(facts.copy_seq) &&
+                         !may_be_fetched && !may_be_new;
   if (is_repeat && facts.copy_us <= proof_us_) {
     phase_ = Phase::merging;
     first_repeat_seq_ = facts.copy_seq;
@@ -169,8 +172,9 @@ Flow<> Overlap::seek(const jss::Event& event, const RowMark& mark) {
   }
   const bool is_known = facts.copy_seq != 0 || apply_account_rule(facts) != Ruling::store;
   met_known_ = met_known_ || (is_known && (is_repeat || mark.time_us <= end_.time_us));
+  const bool is_outdated = !facts.is_unordered && facts.rev < facts.record_rev;
   // The recording began after such an event, or --keep has removed it.
-  if (facts.rev < facts.record_rev || (mark.time_us < first_row_us_ && held_.empty())) {
+  if (is_outdated || (mark.time_us < first_row_us_ && held_.empty())) {
     VARVE_TRY(target_.take_judged(event, false));
     return {};
   }
@@ -201,7 +205,9 @@ Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark) {
   if (facts.rev == facts.sync_rev) {
     std::erase_if(resyncs_, [&](const Resync& one) { return one.seq == facts.sync_seq; });
   }
-  if (is_new && !resyncs_.empty()) {
+  // Without revisions, an old event may be stored too, so only its time shows that it is new.
+  const bool has_moved_on = is_new && (!facts.is_unordered || mark.time_us > end_.time_us);
+  if (has_moved_on && !resyncs_.empty()) {
     VARVE_TRY(abandon_resyncs());
     return merge(event, mark);
   }
@@ -218,7 +224,7 @@ Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark) {
   }
   note_status(event, facts, is_new);
   VARVE_TRY(target_.take_judged(event, is_new));
-  if (is_new && is_sync(event.kind)) {
+  if (is_new && is_sync(event.kind) && !facts.is_unordered) {
     VARVE_ASSIGN(const Revision newest, ledger_.newest_of(event));
     if (newest > facts.rev) {
       return target_.keep_newer_records(event);
@@ -233,6 +239,12 @@ bool Overlap::was_undone(const jss::Event& event, const AccountFacts& facts) con
     return false;
   }
   const auto body = jss::MarkerBody::read(event.payload);
+  // Without revisions, a replay stores older records again, so their account's deletion must follow
+  // them, and the other statuses must follow that deletion.
+  if (facts.is_unordered &&
+      (body.is_deleted() ? facts.has_returned : facts.copy_seq < facts.deletion_seq)) {
+    return true;
+  }
   // Without a time, a new status equals an old one. One that hides its account holds if it may
   // follow the last return. Should it be old after all, the replay stores that return again.
   if (body.time.empty() && facts.active_seq != 0) {
@@ -244,7 +256,7 @@ bool Overlap::was_undone(const jss::Event& event, const AccountFacts& facts) con
       return true;
     }
   }
-  if (is_past() && !body.time.empty()) {
+  if (is_past() && !body.time.empty() && !facts.is_unordered) {
     return false;
   }
   const auto earlier = statuses_.find(account_hash(event));

@@ -37,11 +37,7 @@ constexpr OptionSpec k_options[] = {
      "first print the header fields and the flushed state, as transaction -1",
      "cat",
      {}},
-    {"drop-damaged",
-     "",
-     "remove the damaged values from a typed file, so that it opens",
-     "salvage",
-     {}},
+    {"drop-damaged", "", "", "salvage", {}},  // without effect; the manual of 0.9 shows it
     {"root", "", "print the root value, decoded by its type descriptor", "get", {}},
 };
 

@@ -146,7 +146,6 @@ inline constexpr EffectRule k_effects[] = {
     // The last line has no words of its own for these.
     {.code = "values_may_be_wrong", .harm = Harm::wrong, .may_invent = true},
     {.code = "values_reset", .harm = Harm::wrong, .may_invent = true},
-    {.code = "damaged_values_kept", .harm = Harm::wrong, .may_invent = true},
     {.code = "document_unusable", .harm = Harm::wrong, .may_invent = true},
     {"jobs_run_again", Harm::wrong},
     {"jobs_may_run_again", Harm::wrong},

@@ -127,8 +127,7 @@ class FillOfEntries : public ::testing::Test {
     done(disk.put(k_path, intact));
     done(disk.rot(k_path, page * k_page_bytes, base::Bytes(k_page_bytes)));
     const std::string target = "/salvaged-" + std::to_string(++made);
-    const SalvageRequest request{&environment, 1,  1U << 30,
-                                 target,       {}, {{"fill-from", "/copy"}, {"drop-damaged", "1"}}};
+    const SalvageRequest request{&environment, 1, 1U << 30, target, {}, {{"fill-from", "/copy"}}};
     FindingList findings;
     const auto source = model::SalvageSource::open(*find_format("kladde"), disk, k_path, request);
     return done(done(source)->salvage(request, findings));

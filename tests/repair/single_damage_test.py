@@ -46,8 +46,7 @@ RUNNING = "running-document"
 RISK = "values_may_be_wrong"
 RECOVERIES = {"log": [[], ["--keep-valid-prefix"], ["--discard-frames-behind-end"]]}
 SALVAGES = {"log": [[], ["--keep-frames-behind-end"]], "queue": [[]], "recording": [[]],
-            "document": [[], ["--drop-damaged"], ["--drop-damaged", "--world", "older"],
-                         ["--drop-damaged", "--world", "newer"]]}
+            "document": [[], ["--world", "older"], ["--world", "newer"]]}
 
 
 def record_starts(segment):

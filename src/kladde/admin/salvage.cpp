@@ -297,9 +297,9 @@ class Salvage {
   }
 
   // What would be dropped is taken from a backup, if there is one that has it.
-  Result<ValueDamage> find_damage(const DocumentBytes& own, bool drops) const {
+  Result<ValueDamage> find_damage(const DocumentBytes& own) const {
     const std::vector<std::string>& backups = model::context_of(request_).copies;
-    const bool takes_from_backup = drops && !backups.empty();
+    const bool takes_from_backup = !backups.empty();
     Digests digests = is_compared() ? Digests::yes : Digests::no;
     if (takes_from_backup) {
       digests = Digests::with_parts;
@@ -312,19 +312,19 @@ class Salvage {
     return damage;
   }
 
-  // Names the damaged parts of a typed file's value, and drops them if that was asked for.
+  // Names the damaged parts of a typed file's value, and drops them. Zeros in their place would
+  // get valid checksums, and pass for data.
   Result<void> examine_value(const State& state, const Journal& journal, const char* unnamed,
                              bool cut, FindingSink& sink) {
-    if (unnamed == nullptr && !cut && report_.verdict != Verdict::damaged && hole_bytes_ == 0 &&
-        !is_compared()) {
+    const bool is_damaged = report_.verdict == Verdict::damaged || hole_bytes_ != 0;
+    if (unnamed == nullptr && !cut && !is_damaged && !is_compared()) {
       return {};
     }
     CheckedPages pages(*source_.file, world_, journal.sums);
     pages.add_repairs(journal.repairs);
-    const bool drops = request_.options.contains("drop-damaged");
-    auto damage = find_damage({pages, world_, state}, drops);
+    auto damage = find_damage({pages, world_, state});
     if (!damage) {
-      if (drops || damage.error().code != ErrorCode::limit) {
+      if (is_damaged || damage.error().code != ErrorCode::limit) {
         return std::unexpected(damage.error());
       }
       sink.add(aside(Severity::warning, word::limit, 0,
@@ -357,14 +357,13 @@ class Salvage {
                       .set("path", value.path)
                       .set("part", k_parts[static_cast<std::size_t>(value.part)])
                       .set("count", value.count));
-      sink.add(aside(drops ? Severity::error : Severity::warning, word::damaged_value, 0,
-                     (drops ? "dropped " : "damaged: ") + describe(value)));
+      sink.add(aside(Severity::error, word::damaged_value, 0, "dropped " + describe(value)));
     }
     report_.detail.set("damaged_values", std::move(values))
         .set("damaged_value_count", std::uint64_t{damage->values.size()})
-        .set("dropped", drops);
+        .set("dropped", true);
     damage_ = *std::move(damage);
-    if (!store_ || !drops) {
+    if (!store_) {
       return {};
     }
     VARVE_TRY(store_->commit(damage_->repair));

@@ -56,10 +56,6 @@ void state_lost_entries(const SalvageSource& source, const ValueDamage& damage,
     add("document_unusable", Bound::at_least, 1,
         std::string("the copy may not open, because ") + damage.needs_backup +
             "; restore a backup if no other way helps");
-  } else if (!request.options.contains("drop-damaged")) {
-    add("damaged_values_kept", Bound::exact, damage.values.size(),
-        "the copy keeps the damage in " + count_of(damage.values.size(), "place") +
-            ", so it has wrong values or does not open");
   } else {
     add("values_reset", Bound::exact, invented.size(),
         "the copy has wrong values in " + count_of(invented.size(), "field") +
@@ -104,20 +100,15 @@ void state_lost_entries(const SalvageSource& source, const ValueDamage& damage,
   }
 }
 
-void offer_other_ways(const SalvageSource& source, const SalvageRequest& request, bool typed,
-                      SalvageReport& report) {
-  model::WayOptions added;
-  if (typed && !request.options.contains("drop-damaged")) {
-    added.emplace("drop-damaged", "1");
-    model::offer_way(report, added);
-  }
+void offer_other_world(const SalvageSource& source, const SalvageRequest& request, bool typed,
+                       SalvageReport& report) {
   // Without types, only the pages show whether the other world is worth a look.
   const auto may_be_better = [&](const LookedAtWorld& other) {
     return typed || (other.table_whole && other.lost_data_pages() < source.taken.lost_data_pages());
   };
   if (source.other && may_be_better(*source.other) && !request.options.contains("world")) {
-    added.emplace("world", source.load.generation == Generation::older ? "newer" : "older");
-    model::offer_way(report, added);
+    const bool is_older = source.load.generation == Generation::older;
+    model::offer_way(report, {{"world", is_older ? "newer" : "older"}});
   }
 }
 
@@ -166,7 +157,7 @@ void state_consequences(const SalvageSource& source, const SalvageRequest& reque
       model::add_consequence(
           report, model::consequence_of("entries_kept", Bound::exact, 0, "the copy is empty"));
     }
-    offer_other_ways(source, request, found.damage != nullptr, report);
+    offer_other_world(source, request, found.damage != nullptr, report);
   }
 }
 

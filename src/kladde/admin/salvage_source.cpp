@@ -11,6 +11,7 @@
 #include "kladde/read/contents.hpp"
 #include "kladde/read/data_pages.hpp"
 #include "kladde/read/lost_header.hpp"
+#include "kladde/read/reach.hpp"
 
 namespace varve::kladde {
 
@@ -229,10 +230,13 @@ Result<SalvageSource> open_salvage_source(io::FileSystem& files, const std::stri
   if (!verified || came_back || !verified->bad_pages.empty()) {
     VARVE_TRY(correct_bits(files, path, load, came_back, source));
   }
-  const bool would_drop =
-      request.options.contains("drop-damaged") && !request.options.contains("world");
-  if (verified && !would_drop && !came_back && source.corrected.empty() &&
-      first == Generation::newer && source.governing == verified->header.epoch) {
+  // Before a typed file loses values, the older world may show that it still has all of them.
+  const auto may_drop_values = [&](const World& world) {
+    return is_typed(world.header) && !request.options.contains("world");
+  };
+  if (verified && (verified->bad_pages.empty() || !may_drop_values(*verified)) && !came_back &&
+      source.corrected.empty() && first == Generation::newer &&
+      source.governing == verified->header.epoch) {
     source.taken = {*std::move(verified), true, {}};
     if (!source.taken.world.bad_pages.empty()) {
       load.generation = Generation::older;
@@ -255,7 +259,7 @@ Result<SalvageSource> open_salvage_source(io::FileSystem& files, const std::stri
     VARVE_ASSIGN(const auto of_older, whole_allocations(*source.file, load, older->world));
     take_older = of_older > of_newer || (of_older == of_newer && older->table_whole);
   }
-  if (newer && older && (take_older || (would_drop && !all_holds(*newer)))) {
+  if (newer && older && (take_older || (may_drop_values(newer->world) && !all_holds(*newer)))) {
     VARVE_ASSIGN(source.older_is_complete, leads_to(source, *older, newer->world));
     take_older = take_older || source.older_is_complete;
   }

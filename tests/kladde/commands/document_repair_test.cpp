@@ -138,11 +138,9 @@ TEST_F(DocumentRepair, ACutThatTakesTheJournalIsALoss) {
   // Inside the journal, inside the last page of the data, and just before that page.
   for (const std::size_t size : {journal + 9, journal - 9, journal - k_page_bytes}) {
     must(files.put("/d", base::ByteSpan(intact).first(size)));
-    for (const model::WayOptions& options : {model::WayOptions(), {{"drop-damaged", "1"}}}) {
-      const SalvageReport report = salvage(options).report;
-      EXPECT_TRUE(counts(report.consequences).contains("changes_undone")) << size;
-      EXPECT_TRUE(report.absent_unknown) << size;
-    }
+    const SalvageReport report = salvage().report;
+    EXPECT_TRUE(counts(report.consequences).contains("changes_undone")) << size;
+    EXPECT_TRUE(report.absent_unknown) << size;
   }
   base::Bytes longer = intact;
   longer.resize(intact.size() + 9);
@@ -223,14 +221,13 @@ TEST_F(DocumentRepair, TheWayThatKeepsMostIsRecommendedAndKeepsWhatItSaid) {
   add_in_two_runs();
   zero(page_with(150));
   const store::Salvaged plan = salvage();
-  ASSERT_EQ(plan.ways.size(), 3U);
-  EXPECT_TRUE(counts(plan.ways[0].consequences).contains("damaged_values_kept"));
-  EXPECT_EQ(plan.ways[2].added.at("world"), "older");
-  EXPECT_EQ(counts(plan.ways[2].consequences).at("entries_of_other_state"),
-            350 - counts(plan.ways[2].consequences)["entries_kept"] -
-                counts(plan.ways[2].consequences)["entries_lost"]);
+  ASSERT_EQ(plan.ways.size(), 2U);
+  EXPECT_EQ(plan.ways[1].added.at("world"), "older");
+  EXPECT_EQ(counts(plan.ways[1].consequences).at("entries_of_other_state"),
+            350 - counts(plan.ways[1].consequences)["entries_kept"] -
+                counts(plan.ways[1].consequences)["entries_lost"]);
   const model::Way best = best_of(plan);
-  EXPECT_EQ(best.added, (model::WayOptions{{"drop-damaged", "1"}}));
+  EXPECT_TRUE(best.added.empty());
   const SalvageReport done = salvage(best.added, "/new").report;
   EXPECT_EQ(counts(best.consequences).at("entries_kept"), entries("/new"));
   EXPECT_EQ(counts(best.consequences).at("entries_lost"), 350 - entries("/new"));
@@ -241,7 +238,7 @@ TEST_F(DocumentRepair, TheWayThatKeepsMostIsRecommendedAndKeepsWhatItSaid) {
 TEST_F(DocumentRepair, NeitherHeaderOfARepairedOrPurgedFileIsNeeded) {
   add_in_two_runs();
   zero(page_with(150));
-  salvage({{"drop-damaged", "1"}}, "/new");
+  salvage({}, "/new");
   for (const bool purged : {false, true}) {
     if (purged) {
       must(must(Stock::open(files, "/new")).purge());

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Salvage of a document that is damaged in each of its pages in turn.
+#include "model/consequences.hpp"
 #include "tests/kladde/salvaging.hpp"
 #include "varve/kladde_document.hpp"
 
@@ -42,13 +43,12 @@ class DocumentSalvage : public ::testing::Test {
   }
 
   // Checks that the copy is clean only if it opens.
-  static std::pair<Json, std::optional<Club>> salvage(const base::Bytes& damaged, bool drop) {
+  static std::pair<Json, std::optional<Club>> salvage(const base::Bytes& damaged,
+                                                      const model::WayOptions& options = {}) {
     const auto files = memory(damaged);
     SalvageRequest request;
     request.target = "/new";
-    if (drop) {
-      request.options["drop-damaged"] = "1";
-    }
+    request.options = options;
     FindingList findings;
     const SalvageReport report = must(kladde().salvage(*files, k_path, request, findings));
     const Verdict verdict =
@@ -104,7 +104,7 @@ TEST_F(DocumentSalvage, OneBadBitInAnyPageLosesNothing) {
   for (std::size_t page = 0; page < bytes_.size() / k_page_bytes; ++page) {
     base::Bytes damaged = bytes_;
     damaged[page * k_page_bytes + page * 7 % 90] ^= std::byte{1} << page % 8;
-    const auto [detail, found] = salvage(damaged, false);
+    const auto [detail, found] = salvage(damaged);
     EXPECT_TRUE(found == club_) << page;
     EXPECT_EQ(detail.find("needs_backup"), nullptr) << page;
   }
@@ -119,14 +119,14 @@ TEST_F(DocumentSalvage, OneBadBitInTheJournalIsCorrectedOrReported) {
   for (const std::string_view minute : {"first", "last"}) {
     base::Bytes damaged = files->get(k_path).value();
     damaged.at(base::as_text(damaged).find(minute)) ^= std::byte{1};
-    const auto [detail, found] = salvage(damaged, false);
+    const auto [detail, found] = salvage(damaged);
     EXPECT_EQ(found == club_, minute == "first");
     EXPECT_EQ(detail.find("needs_backup") != nullptr, minute == "last");
   }
   must(document.sync());
   base::Bytes damaged = files->get(k_path).value();
   damaged.at(base::as_text(damaged).find("last")) ^= std::byte{1};
-  const auto [detail, found] = salvage(damaged, false);
+  const auto [detail, found] = salvage(damaged);
   EXPECT_TRUE(found == club_);
   EXPECT_EQ(detail.find("needs_backup"), nullptr);
 }
@@ -144,8 +144,8 @@ TEST_F(DocumentSalvage, NothingIsDroppedThatTheOlderWorldAndItsJournalHave) {
       std::ranges::fill(page, std::byte{0});
     }
   }
-  EXPECT_FALSE(salvage(damaged, false).second == club_);
-  const auto [detail, found] = salvage(damaged, true);
+  EXPECT_FALSE(salvage(damaged, {{"world", "newer"}}).second == club_);
+  const auto [detail, found] = salvage(damaged);
   EXPECT_TRUE(found == club_);
   EXPECT_EQ(detail.find("needs_backup"), nullptr);
 }
@@ -167,8 +167,7 @@ TEST_F(DocumentSalvage, EveryLossOfADestroyedPageIsNamedOrNeedsABackup) {
     SCOPED_TRACE(page);
     base::Bytes damaged = bytes_;
     std::fill_n(&damaged[page * k_page_bytes], 512, std::byte{0x55});
-    salvage(damaged, false);
-    const auto [detail, found] = salvage(damaged, true);
+    const auto [detail, found] = salvage(damaged);
     if (detail.find("needs_backup") != nullptr) {
       ++unnamed;
       continue;

@@ -74,10 +74,12 @@ TEST_F(TypedFile, VerifyIsNotCleanWhereTheDocumentDoesNotOpen) {
     EXPECT_THAT(verified.out.substr(verified.out.find('\n')), HasSubstr(std::string(" ") + code));
     EXPECT_THAT(verified.out, testing::Not(HasSubstr("varve salvage")));
     EXPECT_EQ(run_tool({"salvage", path}).exit_code, 2) << code;
-    EXPECT_THAT(run_tool({"salvage", path, "--replace"}).err, HasSubstr("the same fault"));
-    run_tool({"salvage", path, "--replace", "--drop-damaged"});
-    EXPECT_EQ(Document<Shop>::open(io::posix_file_system(), path).has_value(),
-              code != std::string("dangling-root"))
+    EXPECT_EQ(run_tool({"salvage", path, "--drop-damaged"}).exit_code, 2) << code;  // as in 0.9
+    const bool is_repairable = code != std::string("dangling-root");
+    EXPECT_EQ(run_tool({"salvage", path, "--replace"}).err.contains("the same fault"),
+              !is_repairable)
+        << code;
+    EXPECT_EQ(Document<Shop>::open(io::posix_file_system(), path).has_value(), is_repairable)
         << code;
   }
 }

@@ -275,7 +275,6 @@ TEST_F(RealTypes, ASalvageOfAnyPageOpensWithTheOtherValues) {
     const auto damaged = memory(bytes);
     SalvageRequest drop;
     drop.target = "/new";
-    drop.options["drop-damaged"] = "1";
     FindingList findings;
     must(kladde().salvage(*damaged, k_path, drop, findings));
     if (auto document = Document<Consoles>::open(*damaged, "/new")) {

@@ -26,8 +26,7 @@ Announced announced_in(const Json& consequences) {
 }
 
 bool warns_of_wrong_values(const Announced& said) {
-  return said.contains("document_unusable") || said.contains("values_may_be_wrong") ||
-         said.contains("damaged_values_kept");
+  return said.contains("document_unusable") || said.contains("values_may_be_wrong");
 }
 
 class DocumentLife final : public DocumentUsers {
@@ -331,7 +330,7 @@ class DocumentLife final : public DocumentUsers {
   // document that only a backup replaces, provided that it says so.
   bool salvage_on_full_disk() {
     const auto before = disk.get(k_shop).value_or(base::Bytes());
-    const Printed done = varve({"salvage", "--replace", "--drop-damaged", "--json", k_shop});
+    const Printed done = varve({"salvage", "--replace", "--json", k_shop});
     if (text_at(done.json(), "detail.original").empty()) {
       VARVE_RULE(repair_works, before == disk.get(k_shop).value_or(base::Bytes()),
                  "a repair that failed has changed the store");
@@ -554,9 +553,9 @@ LifePlan document_plan(ShopWriter writer) {
       .events = {"change", "flush", "purge", "refresh", "kill", "power failure", "opened", "backup",
                  "inspect", "damage"},
       .also = {"went back", "created", "restored", "salvaged with a loss", "backup held",
-               "advised --drop-damaged", "advised --skip-unreadable", "advised restore", "filled",
-               "repair during full disk", "harmless repair", "harmful repair", "plan read",
-               "repair by fill", "repair by restore", "pruning after a repair without a loss"}};
+               "advised --skip-unreadable", "advised restore", "filled", "repair during full disk",
+               "harmless repair", "harmful repair", "plan read", "repair by fill",
+               "repair by restore", "pruning after a repair without a loss"}};
 }
 const LifeRegistration k_document_life(document_plan(ShopWriter::current));
 const LifeRegistration k_earlier_document_life(document_plan(ShopWriter::earlier));  // for stories

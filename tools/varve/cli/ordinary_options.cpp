@@ -49,7 +49,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"repair",
      "backups restore yes discard-newer accept-unproven list dry-run json passphrase-file"},
     {"salvage",
-     "replace fill-from output list renumber drop-damaged fill-unproven skip-unreadable "
+     "replace fill-from output list renumber fill-unproven skip-unreadable "
      "max-loss dry-run json passphrase-file"},
     {"seal", "dry-run json"},
     {"serve", "listen allow-host bearer-key-file cross-origin no-explorer passphrase-file"},

@@ -1,7 +1,7 @@
 life document
 seed 1278
 operator verify
-shows advised --drop-damaged
+shows salvaged
 0 change: created
 1 purge
 2 change
@@ -83,7 +83,7 @@ shows advised --drop-damaged
 83 refresh
 84 harm: zeroed sector in shop
 85 change
-86 repair: advised --skip-unreadable; advised --drop-damaged; advised restore; restored
+86 repair: advised --skip-unreadable; advised restore; restored
 87 harm: flipped bit in shop
 88 repair: restored
 89 refresh
@@ -125,7 +125,7 @@ shows advised --drop-damaged
 129 change
 131 transaction
 132 change
-133 repair: advised --drop-damaged; salvaged
+133 repair: salvaged
 134 backup: backup held
 135 purge
 136 refresh

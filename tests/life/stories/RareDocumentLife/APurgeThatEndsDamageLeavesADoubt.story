@@ -105,7 +105,7 @@ shows purge during damage
 100 harm: unreadable sector in shop
 101 harm: zeroed sector in shop
 102 change
-103 repair: advised --skip-unreadable; advised --drop-damaged; salvaged
+103 repair: advised --skip-unreadable; salvaged
 104 crash: power failure
 105 change
 106 harm: flipped bit in shop

@@ -353,7 +353,7 @@ shows went back
 47 backup
 48 inspect
 49 change
-50 repair: advised --drop-damaged; salvaged
+50 repair: salvaged
 51 crash: power failure
 52 transaction
 53 crash: power failure
@@ -425,7 +425,7 @@ shows went back
 125 harm: overwritten sector in shop
 126 flush
 127 backup
-128 repair: advised --drop-damaged; salvaged
+128 repair: salvaged
 129 sync
 130 change
 131 close

@@ -19,7 +19,7 @@ operator verify
 52 inspect
 53 flush
 54 inspect
-55 repair: advised --drop-damaged; advised restore; restored
+55 repair: advised restore; restored
 56 harm: flipped bit in shop
 57 refresh
 58 close

@@ -61,7 +61,7 @@ shows advised --world
 199 harm: shortened file in shop
 65 change
 66 refresh
-67 repair: advised --drop-damaged; advised --world; salvaged
+67 repair: advised --world; salvaged
 68 disk
 69 change
 70 harm: zeroed sector in shop
@@ -126,7 +126,7 @@ shows advised --world
 133 crash: kill
 134 transaction
 135 flush
-136 repair: advised --drop-damaged; advised restore; restored
+136 repair: advised restore; restored
 138 refresh
 140 flush
 141 refresh

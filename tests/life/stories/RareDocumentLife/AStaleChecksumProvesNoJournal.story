@@ -47,7 +47,7 @@ operator verify
 43 disk
 44 inspect
 45 purge
-46 repair: advised --drop-damaged; salvaged
+46 repair: salvaged
 47 disk
 48 change
 49 sync
@@ -80,7 +80,7 @@ operator verify
 109 transaction
 110 sync
 111 flush
-112 repair: advised --drop-damaged; advised restore; restored
+112 repair: advised restore; restored
 113 change
 114 change
 115 crash: power failure

@@ -112,14 +112,11 @@ std::uint64_t zeroed_allocations(const SalvageReport& report) {
 }
 
 // Of a typed kladde file.
-std::string damaged_values_text(const Session& session, const SalvageReport& report) {
+std::string damaged_values_text(const SalvageReport& report) {
   std::string out;
   if (const std::uint64_t count = count_in_detail(report, "damaged_value_count"); count != 0) {
-    out = base::format(
-        "the document is damaged in {}; {}\n", counted(count, "place"),
-        session.has("drop-damaged")
-            ? "the copy omits these values"
-            : "without --drop-damaged, the copy has wrong values there or does not open");
+    out = base::format("the document is damaged in {}; the copy omits these values\n",
+                       counted(count, "place"));
   }
   const Json* const needs_backup = report.detail.find("needs_backup");
   return needs_backup != nullptr ? out + *needs_backup->as_text() + '\n' : out;
@@ -261,7 +258,7 @@ std::string report_text(const Session& session, const Format& format,
       zeroed != 0 && count_in_detail(report, "damaged_value_count") == 0) {
     out += base::format("lost bytes become zeros in {}\n", counted(zeroed, "allocation"));
   }
-  out += damaged_values_text(session, report);
+  out += damaged_values_text(report);
   if (const Json* const first = report.detail.find("renumbered_from")) {
     out += base::format("the records have new numbers, from {}\n", first->text());
   }

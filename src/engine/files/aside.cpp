@@ -2,10 +2,15 @@
 #include "engine/files/aside.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 
 #include "base/checksum.hpp"
+#include "base/endian.hpp"
+#include "base/text_coding.hpp"
+#include "engine/files/swap_note.hpp"
 #include "engine/piece.hpp"
+#include "io/publish.hpp"
 #include "io/take_after.hpp"
 
 namespace varve::model {
@@ -51,6 +56,31 @@ Result<std::unique_ptr<io::Directory>> open_aside(io::Directory& home, std::stri
     VARVE_TRY(io::take_after(*aside, home));
   }
   return aside;
+}
+
+std::string folder_next_to(const std::string& name) {
+  return name + std::string(k_lost_and_found_suffix);
+}
+
+Result<void> save_next_to(io::Directory& home, const std::string& name,
+                          const EndangeredBytes& bytes) {
+  VARVE_ASSIGN(const std::uint64_t hash, bytes.hash());
+  std::array<std::byte, sizeof hash> digest;
+  base::store_le(digest.data(), hash);
+  const std::string copy = std::to_string(bytes.begin) + '-' + base::to_hex(digest);
+  const std::string staging = copy + ".tmp";
+  VARVE_ASSIGN(const auto folder, open_aside(home, folder_next_to(name)));
+  if (folder->identity_of(staging)) {
+    VARVE_TRY(folder->remove_file(staging));  // an earlier run was killed
+  }
+  VARVE_ASSIGN(auto staged, io::StagedFile::create(*folder, staging));
+  VARVE_TRY(io::take_after(staged.file(), home, name, io::MadeFor::reading));
+  VARVE_TRY(bytes.copy(staged.file()));
+  return staged.publish(copy, io::Replace::yes);
+}
+
+bool is_saving_forbidden(const Error& error) {
+  return error.system_errno == EACCES || error.system_errno == EPERM || error.system_errno == EROFS;
 }
 
 }  // namespace varve::model

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "engine/salvage_output.hpp"
@@ -24,5 +25,17 @@ struct EndangeredBytes {
 
 // Opens a folder of `home`, made durably if it is missing, for those who may use `home`.
 Result<std::unique_ptr<io::Directory>> open_aside(io::Directory& home, std::string_view folder);
+
+// The folder next to the file `name` that has what was cut off it or overwritten in it.
+std::string folder_next_to(const std::string& name);
+
+// Durably saves bytes of the file `name` of `home` in that folder, named after their offset and
+// their hash. The caller holds the file's lock.
+Result<void> save_next_to(io::Directory& home, const std::string& name,
+                          const EndangeredBytes& bytes);
+
+// Whether that has failed because the user may not create files there. A recovery then continues,
+// because it must work with access to the file alone.
+bool is_saving_forbidden(const Error& error);
 
 }  // namespace varve::model

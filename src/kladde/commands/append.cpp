@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "engine/files/aside.hpp"
+#include "io/disk_reserve.hpp"
 #include "kladde/commands/record_line.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/read/lost_header.hpp"
@@ -19,25 +21,78 @@ WriteReport::Action action(std::string what, std::uint64_t offset, std::uint64_t
   return {{}, std::move(what), offset, length};
 }
 
+using Actions = std::vector<WriteReport::Action>;
+
 // What opening saved of a newer header, if there was one that does not hold.
-Result<std::vector<WriteReport::Action>> saved_when_opened(io::FileSystem& files, Store& store) {
+Result<Actions> saved_when_opened(io::FileSystem& files, Store& store) {
   const std::string path = store.status().lost_header;
   if (path.empty()) {
-    return std::vector<WriteReport::Action>();
+    return Actions();
   }
   if (const auto& save = StoreCore::of(store).save_lost_header) {
     VARVE_TRY(save());  // opening found no space, and a command has nothing to do without
   }
   VARVE_ASSIGN(const io::FileIdentity saved, files.identity_of(path));
-  return std::vector<WriteReport::Action>{
+  return Actions{
       {path, "save a copy of a corrupt newer header and its pages", 0, saved.size_bytes}};
 }
 
+// The pages of what follows the journal's last complete transaction. Damage looks like a torn
+// write, so they may have committed transactions. An unused first page has only stale bytes.
+Result<PageSet> pages_of_tail(const io::File& file, const World& world, const Journal& journal) {
+  if (!journal.went_on && (journal.transactions == 0 || journal.tail_is_zero)) {
+    return PageSet();
+  }
+  VARVE_ASSIGN(PageSet pages, unproven_pages(file, world, journal.reached.back()));
+  for (auto page = std::ranges::find(journal.reached, journal.stop_place.page);
+       page != journal.reached.end() && *page < world.page_count; ++page) {
+    pages.insert(*page);
+  }
+  return pages;
+}
+
+// Saves those pages next to the file. A full disk, which may be what has torn the write, must not
+// keep the store from being compacted.
+Result<Actions> save_tail(io::FileSystem& files, const io::File& file, const World& world,
+                          const Journal& journal, bool dry_run) {
+  VARVE_ASSIGN(const PageSet pages, pages_of_tail(file, world, journal));
+  const io::SplitPath split = io::split_path(file.path());
+  const auto save = [&](const model::EndangeredBytes& bytes) -> Result<void> {
+    VARVE_ASSIGN(const auto home, files.open_directory(split.parent));
+    return model::save_next_to(*home, split.name, bytes);
+  };
+  Actions out;
+  for (const auto& [first, end] : pages.runs()) {
+    const model::EndangeredBytes bytes{model::reader_of(file), first * k_page_bytes,
+                                       end * k_page_bytes};
+    std::string what = "save a copy in " + model::folder_next_to(split.name);
+    if (const auto saved = dry_run ? Result<void>() : save(bytes); !saved) {
+      if (!model::is_saving_forbidden(saved.error()) && !io::is_out_of_space(saved.error())) {
+        return std::unexpected(saved.error());
+      }
+      what = "could not " + what + ": " + saved.error().message;
+    }
+    out.push_back(action(std::move(what), bytes.begin, bytes.end - bytes.begin));
+  }
+  return out;
+}
+
+// Sets `saved` to the copies that opening has made of what it gives up.
 Result<std::unique_ptr<Store>> open_for_command(io::FileSystem& files, const std::string& path,
-                                                const StoreOptions& options) {
-  return StoreCore::open(
-      files, path, options,
-      {.cache_pages = StoreCore::k_cache_pages, .stay_pinned = false, .refuses_lost_header = true});
+                                                const StoreOptions& options, Actions& saved) {
+  const auto save = [&](const io::File& file, const World& world,
+                        const Journal& journal) -> Result<void> {
+    VARVE_ASSIGN(saved, save_tail(files, file, world, journal, false));
+    return {};
+  };
+  VARVE_ASSIGN(auto store, StoreCore::open(files, path, options,
+                                           {.cache_pages = StoreCore::k_cache_pages,
+                                            .stay_pinned = false,
+                                            .refuses_lost_header = true,
+                                            .before_recovery = save}));
+  VARVE_ASSIGN(const Actions header, saved_when_opened(files, *store));
+  saved.insert(saved.end(), header.begin(), header.end());
+  return store;
 }
 
 class RecordAppender final : public Appender {
@@ -166,9 +221,9 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
 Result<std::unique_ptr<Appender>> append_to_store(io::FileSystem& files, const std::string& path,
                                                   const WriteRequest& request) {
   VARVE_ASSIGN(const StoreOptions options, store_options(request));
-  VARVE_ASSIGN(auto store, open_for_command(files, path, options));
+  Actions opening;
+  VARVE_ASSIGN(auto store, open_for_command(files, path, options, opening));
   StoreCore::of(*store).waits_for_followers = true;
-  VARVE_ASSIGN(auto opening, saved_when_opened(files, *store));
   return std::make_unique<RecordAppender>(std::move(store), std::move(opening));
 }
 
@@ -189,7 +244,6 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
       .set("transactions", journal.transactions)
       .set("records", journal.records);
   if (journal.went_on || !journal.tail_is_zero) {
-    // The next appends may use its place: who wants it salvages first.
     report.detail.set("left_behind", journal.went_on ? word::torn_tail : word::unproven_tail)
         .set("left_behind_offset", journal.stop_place.file_offset());
   }
@@ -215,13 +269,15 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
                                     journal_offset, journal.stream_bytes));
     report.actions.push_back(action("write header", epoch % 2 * k_page_bytes, k_page_bytes));
   }
-  if (!request.dry_run) {
-    VARVE_ASSIGN(const auto store, open_for_command(files, path, options));
-    VARVE_ASSIGN(const auto saved, saved_when_opened(files, *store));
-    report.actions.insert(report.actions.begin(), saved.begin(), saved.end());
+  Actions saved;
+  if (request.dry_run) {
+    VARVE_ASSIGN(saved, save_tail(files, *file, *world, journal, true));
+  } else {
+    VARVE_ASSIGN(const auto store, open_for_command(files, path, options, saved));
     VARVE_TRY(store->flush());  // opening leaves that for later on a full disk
     VARVE_TRY(store->close());
   }
+  report.actions.insert(report.actions.begin(), saved.begin(), saved.end());
   return report;
 }
 
@@ -252,8 +308,7 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
     return report;
   }
   file.reset();
-  VARVE_ASSIGN(const auto store, open_for_command(files, path, options));
-  VARVE_ASSIGN(report.actions, saved_when_opened(files, *store));
+  VARVE_ASSIGN(const auto store, open_for_command(files, path, options, report.actions));
   VARVE_TRY(store->compact());
   const StoreStatus status = store->status();
   VARVE_TRY(store->close());

@@ -75,6 +75,9 @@ struct StoreCore {
     bool refuses_lost_header = false;  // see refuse_lost_header()
     // Reads the loaded store, journal included, and may refuse it before a byte has changed.
     std::function<Result<void>(Store&)> accept = nullptr;
+    // Sees what a writer has found, under the lock, before recovery frees the journal's pages.
+    std::function<Result<void>(const io::File&, const World&, const Journal&)> before_recovery =
+        nullptr;
   };
   static Result<std::unique_ptr<Store>> open(io::FileSystem& files, const std::string& path,
                                              const StoreOptions& options, const Use& use);

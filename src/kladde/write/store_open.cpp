@@ -73,6 +73,9 @@ Result<void> load_for_writing(io::FileSystem& files, Store& store, const StoreCo
   if (use.accept) {
     VARVE_TRY(use.accept(store));
   }
+  if (use.before_recovery) {
+    VARVE_TRY(use.before_recovery(*core.file, *world, journal));
+  }
   VARVE_TRY(drop_partial_page(*core.file, *world));
   VARVE_TRY(core.make_slots(*world));
   // The governing header may not be durable yet: no page may be reused before it is.

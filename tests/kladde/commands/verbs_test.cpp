@@ -7,6 +7,7 @@
 
 #include "store/follow.hpp"
 #include "tests/kladde/helpers.hpp"
+#include "tests/kladde/load.hpp"
 #include "varve/kladde_store.hpp"
 #include "varve/store.hpp"
 
@@ -137,6 +138,54 @@ TEST_F(Verbs, RecoverTellsWhatItLeavesBehind) {
   const std::string hurt = out({"recover", "--dry-run", "--json", store});
   EXPECT_THAT(hurt, HasSubstr("unproven-tail"));
   EXPECT_THAT(hurt, HasSubstr("left_behind_offset"));
+}
+
+// Damage to a transaction looks like a torn write, although later ones follow it.
+TEST(JournalTail, ACommandSavesItBeforeItsPagesAreUsedAgain) {
+  const Format& format = *find_format("kladde");
+  const std::string folder = std::string(k_path) + ".lost+found";
+  const auto intact = memory_store();
+  {
+    const auto store = must(Store::open(*intact, k_path));
+    for (const std::string& text : {std::string("first"), std::string("second"),
+                                    std::string(2 * k_page_bytes, '-') + "third"}) {
+      commit_write(*store, 1, 0, text);
+    }
+  }
+  base::Bytes bytes = intact->get(k_path).value();
+  must(format.recover(*intact, k_path, {}));
+  EXPECT_FALSE(intact->identity_of(folder));
+
+  std::fill_n(&bytes.at(base::as_text(bytes).find("second")), 4, std::byte{0});
+  for (const std::string_view verb : {"recover", "compact", "append"}) {
+    SCOPED_TRACE(verb);
+    const auto files = memory(bytes);
+    WriteRequest dry_run;
+    dry_run.dry_run = true;
+    EXPECT_THAT(must(format.recover(*files, k_path, dry_run)).actions.at(0).what,
+                HasSubstr(".lost+found"));
+    EXPECT_FALSE(files->identity_of(folder));
+    if (verb == "append") {
+      must(format.open_appender(*files, k_path, {}));
+    } else {
+      must(verb == "recover" ? format.recover(*files, k_path, {})
+                             : format.compact(*files, k_path, {}));
+    }
+    std::string saved;
+    for (const std::string& name : files->paths(folder)) {
+      saved += base::as_text(files->get(folder + '/' + name).value());
+    }
+    EXPECT_TRUE(saved.contains("third"));
+  }
+
+  for (const io::FaultKind kind : {io::FaultKind::no_space, io::FaultKind::io_error}) {
+    const auto files = memory(bytes);
+    files->set_fault(io::Fault{0, kind, true, io::mask_of(io::CallKind::make_directory)});
+    const auto report = format.recover(*files, k_path, {});
+    ASSERT_EQ(report.has_value(), kind == io::FaultKind::no_space);
+    EXPECT_TRUE(report ? report->actions.at(0).what.starts_with("could not save")
+                       : files->get(k_path).value() == bytes);
+  }
 }
 
 // The journal of the last flush was cut off when the store was closed: once its header is hurt, the

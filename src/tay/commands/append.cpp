@@ -209,10 +209,11 @@ Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
                                                       const std::string& path,
                                                       const WriteRequest& request) {
   VARVE_ASSIGN(LogWriterOptions options, requested_options(request));
-  options.notes_end = false;  // it writes the format alone, and an older note stays valid
   const bool unchecked = request.options.contains("unchecked");
   VARVE_ASSIGN(Candidate candidate,
                recovered(files, path, options, unchecked ? Replayed::nothing : Replayed::jobs));
+  // A store that only Tay runs gets nothing but the format. Any other writer of ours adds the note.
+  options.notes_end = candidate.owner.root().identity_of(k_durable_end_name).has_value();
   VARVE_ASSIGN(JobEngine engine, activated_engine(candidate, options));
   return std::make_unique<LineAppender>(std::move(engine), options.budgets, unchecked);
 }

@@ -64,6 +64,25 @@ TEST_P(NotedEnd, AMissingLastSegmentIsRefused) {
   EXPECT_EQ(refusal(), k_cut);
 }
 
+TEST_P(NotedEnd, AnAppendRenewsItButDoesNotCreateIt) {
+  store.reset();
+  const auto append_record = [this] {
+    WriteRequest request;
+    request.options["unchecked"] = "1";
+    const auto appender = format().open_appender(files, k_queue, request).value();
+    ASSERT_TRUE(appender->append_line(R"({"type":99,"payload":{"$bytes":"AA=="}})"));
+    ASSERT_TRUE(appender->sync());
+  };
+  const std::size_t size = files.get(last_segment()).value().size();
+  append_record();
+  ASSERT_TRUE(files.set_size(last_segment(), size));
+  EXPECT_EQ(refusal(), k_cut);
+
+  ASSERT_TRUE(files.erase(k_note));
+  append_record();
+  EXPECT_FALSE(files.identity_of(k_note));
+}
+
 TEST_P(NotedEnd, ItCountsAfterAKill) {
   const Bytes running = files.get(k_note).value();
   store.reset();

@@ -271,6 +271,7 @@ Result<void> Journal::Impl::open() {
   set_generation(map.live_name, borrowed, {});
   VARVE_TRY(resume_numbers(end, plan.tail.frames));
   payloads = PayloadContext::of(map.schema, map.key);
+  payloads.engine_rules = options.check_payloads;
   if (!recover_only) {
     VARVE_TRY(options.standalone ? prepare_standalone() : Result<void>());
     grow_reserve(writer->log_bytes());  // even an empty log needs space to restart

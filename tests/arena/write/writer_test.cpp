@@ -370,6 +370,19 @@ TEST(ArenaWriter, StoresWithASchemaTakeTransactionsOnly) {
   EXPECT_FALSE(journal->poisoned());
 }
 
+TEST(ArenaWriter, ARecordThatWouldLockTheEngineOutIsRefused) {
+  const std::string reserved_id =
+      std::string(k_txn2_magic) + R"([{"Derived":{"id":"hms:chunk:d","children":[]}}])";
+  io::SimulatedFileSystem files;
+  put_store(files, k_small_growing);
+  EXPECT_EQ(append(*must_open(files, "/store", k_small_growing), reserved_id).error_or({}).reason,
+            "engine-refuses");
+  JournalOptions unchecked = quiet_options();
+  unchecked.check_payloads = false;
+  EXPECT_TRUE(
+      append(*open_journal(files, "/store", unchecked, k_small_growing).value(), reserved_id));
+}
+
 TEST(ArenaWriter, CreatesStoresThatVerifyClean) {
   for (const std::uint32_t version : {2U, 3U, 4U}) {
     io::SimulatedFileSystem files;

@@ -23,7 +23,6 @@
 #include "kladde/read/newer.hpp"
 #include "kladde/read/reach.hpp"
 #include "kladde/write/store_core.hpp"
-#include "model/consequences.hpp"
 
 namespace varve::kladde {
 
@@ -363,7 +362,6 @@ class Salvage {
     report_.detail.set("damaged_values", std::move(values))
         .set("damaged_value_count", std::uint64_t{damage->values.size()})
         .set("dropped", true);
-    free_orphans(state, *damage, sink);
     damage_ = *std::move(damage);
     if (!store_) {
       return {};
@@ -375,20 +373,6 @@ class Salvage {
       return {};
     }
     return StoreCore::of(*store_).flush_to_both_slots();
-  }
-
-  // A purge keeps what is no part of the value, so nothing else could ever erase these.
-  static void free_orphans(const State& state, ValueDamage& damage, FindingSink& sink) {
-    const std::vector<Id> orphans = find_orphans(state, damage);
-    for (const Id id : orphans) {
-      damage.repair.free(id);
-    }
-    if (!orphans.empty()) {
-      sink.add(aside(Severity::warning, word::leak, 0,
-                     "dropped " + model::count_of(orphans.size(), "allocation") +
-                         " that no remaining value refers to, such as the intact parts of the "
-                         "damaged values"));
-    }
   }
 
   static std::string describe(const DamagedValue& value) {

@@ -172,7 +172,16 @@ class ValueGraft {
  public:
   ValueGraft(const DocumentBytes& own, const DocumentBytes& saved, const ValueDamage& saved_value,
              ValueDamage& damage)
-      : own_(own), saved_(saved), saved_parts_(saved_value.parts), damage_(damage) {}
+      : own_(own), saved_(saved), saved_parts_(saved_value.parts), damage_(damage) {
+    owned_ = {own.world.header.schema_table, own.world.header.root_allocation};
+    for (const auto& [id, container] : damage.parts) {
+      for (const ValuePart& part : container.parts) {
+        if (part.is_intact) {
+          owned_.insert(part.pointers.begin(), part.pointers.end());
+        }
+      }
+    }
+  }
 
   Result<void> run() {
     for (const auto& [id, container] : damage_.parts) {
@@ -208,7 +217,7 @@ class ValueGraft {
 
   Result<bool> may_have_survived(const ValuePart& part) const {
     for (const Id id : allocations_below(part)) {
-      if (damage_.kept_ids.contains(id) || !own_.state.exists(id) ||
+      if (owned_.contains(id) || !own_.state.exists(id) ||
           own_.state.size(id) != saved_.state.size(id)) {
         return false;
       }
@@ -291,7 +300,6 @@ class ValueGraft {
     damage_.from_backup.push_back(part.key.empty() ? value.path : part.key);
     damage_.digests.push_back(part.digest);
     for (const Id id : allocations_below(part)) {
-      damage_.kept_ids.insert(id);
       if (!is_whole(own_.world, own_.state, id)) {
         VARVE_ASSIGN(const HoledBytes then, read(saved_, id));
         damage_.repair.write(id, 0, then.bytes);
@@ -310,6 +318,7 @@ class ValueGraft {
   const DocumentBytes& saved_;
   const std::map<Id, ValueParts>& saved_parts_;
   ValueDamage& damage_;
+  std::set<Id> owned_;  // by what is intact in the store
 };
 
 enum class PageKinship : std::uint8_t { unknown, shared, conflicting };

@@ -57,9 +57,6 @@ class DamageWalk {
       out_.examined = true;
       owned_.insert(header.schema_table);
       owned_.insert(header.root_allocation);
-      out_.kept_ids = owned_;
-      out_.kept_ids.insert(header.consolidator_state);
-      out_.has_opaque_type = std::ranges::contains(table_, TypeKind::opaque, &Type::kind);
       waiting_.push_back({header.root_allocation, 0,
                           reader_->fixed_size(0) ? Encoding::slotted : Encoding::packed, ""});
     }
@@ -273,9 +270,6 @@ class DamageWalk {
     part.repaired_from = part.repaired_to = static_cast<std::uint32_t>(kept_.size());
     if (part.is_intact) {
       kept_.insert(kept_.end(), held_.bytes.data() + from, held_.bytes.data() + at_);
-      for (const Id id : part.pointers) {
-        out_.kept_ids.insert(id);
-      }
     } else {
       waiting_.resize(queued);
       if (encoding == Encoding::slotted) {
@@ -521,15 +515,6 @@ Result<ValueDamage> find_value_damage(CheckedPages& pages, const World& world, c
                                       std::uint64_t max_memory_bytes, Digests digests,
                                       const HoledBytes* saved_types) {
   return DamageWalk(pages, world, state, max_memory_bytes, digests).run(saved_types);
-}
-
-std::vector<Id> find_orphans(const State& state, const ValueDamage& damage) {
-  if (damage.has_opaque_type || (damage.values.empty() && damage.from_backup.empty())) {
-    return {};
-  }
-  std::vector<Id> ids = state.ids();
-  std::erase_if(ids, [&](Id id) { return damage.kept_ids.contains(id); });
-  return ids;
 }
 
 Result<std::vector<std::string>> find_value_paths(const DocumentBytes& document,

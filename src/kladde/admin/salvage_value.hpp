@@ -4,7 +4,8 @@
 //
 // A value is damaged if its bytes are lost or invalid, or if it points to an allocation that is
 // missing or has another owner. A string counts as one value. The nearest map entry or vector
-// element around it is dropped; a field outside all containers becomes zero or empty.
+// element around it is dropped; a field outside all containers becomes zero or empty. No allocation
+// is freed, so whatever is intact stays in the file.
 #pragma once
 
 #include <functional>
@@ -74,12 +75,10 @@ struct ValueDamage {
   std::vector<std::string> only_in_backup;
   std::string backup;
   Transaction repair;
-  PageSet kept_ids;  // of the allocations that the value, or the header, names after that repair
   bool lost_types = false;
   bool has_types_from_backup = false;
   // A vector loses elements, whose real indexes may be among those in `from_backup`.
   bool has_doubtful_indexes = false;
-  bool has_opaque_type = false;        // whose bytes may name further allocations
   bool examined = false;               // the types are intact and understood
   const char* needs_backup = nullptr;  // the reason, if the value cannot be examined
 };
@@ -110,10 +109,6 @@ Result<HoledBytes> read_with_holes(CheckedPages& pages, const World& world, cons
 Result<ValueDamage> find_value_damage(CheckedPages& pages, const World& world, const State& state,
                                       std::uint64_t max_memory_bytes, Digests digests,
                                       const HoledBytes* saved_types = nullptr);
-// The allocations that a repair leaves without an owner, such as the intact parts of dropped
-// values. A lost pointer does not say what it owned, so these include any that had no owner before.
-// Empty if the repair changes no value, or if the types do not show every pointer.
-std::vector<Id> find_orphans(const State& state, const ValueDamage& damage);
 // The paths of the intact entries, elements and fields whose digests are `sought`. Unless it is
 // null, `overlay` supplies the bytes, and a key or a container counts only if it is in its place.
 Result<std::vector<std::string>> find_value_paths(const DocumentBytes& document,

@@ -160,56 +160,6 @@ TEST_F(DocumentSalvage, APurgeRestoresALostSchema) {
   EXPECT_EQ(look_at(kladde(), *files, k_path).verdict, Verdict::clean);
 }
 
-TEST_F(DocumentSalvage, APurgeLeavesNothingOfADroppedValue) {
-  std::size_t dropped = 0;
-  for (std::size_t page = k_first_free_page; page < bytes_.size() / k_page_bytes; ++page) {
-    const auto files = memory(bytes_);
-    must(files->rot(k_path, page * k_page_bytes, base::Bytes(512)));
-    SalvageRequest request;
-    request.target = "/new";
-    FindingList findings;
-    must(kladde().salvage(*files, k_path, request, findings));
-    auto document = Document<Club>::open(*files, "/new");
-    if (!document ||
-        !std::ranges::contains(findings.findings(), word::damaged_value, &Finding::code)) {
-      continue;
-    }
-    ++dropped;
-    must(document->root().set(Club()));
-    must(document->purge());
-    const base::Bytes purged = files->get("/new").value();
-    for (const char* const erased : {"\u20AC\u20AC", "mmmm"}) {
-      EXPECT_FALSE(base::as_text(purged).contains(erased)) << page;
-    }
-  }
-  EXPECT_GT(dropped, 10U);
-}
-
-TEST_F(DocumentSalvage, OnlyADroppedValueCostsTheAllocationsOutsideTheValue) {
-  constexpr Id k_outside = 100'000;
-  constexpr Id k_consolidator = 100'001;
-  const auto files = memory(bytes_);
-  auto store = must(Store::open(*files, k_path));
-  write(*store, k_outside, "outside");
-  write(*store, k_consolidator, "state");
-  Roots roots = store->roots();
-  roots.consolidator_state = k_consolidator;
-  store->set_roots(roots);
-  must(store->flush());
-  for (const bool is_damaged : {false, true}) {
-    if (is_damaged) {
-      write(*store, roots.root_allocation, "\xff\xff\xff\x7f");  // the motto's pointer
-    }
-    SalvageRequest request;
-    request.target = is_damaged ? "/dropped" : "/intact";
-    FindingList findings;
-    must(kladde().salvage(*files, k_path, request, findings));
-    const auto copy = must(Store::open(*files, request.target));
-    EXPECT_EQ(copy->exists(k_outside), !is_damaged);
-    EXPECT_TRUE(copy->exists(k_consolidator));
-  }
-}
-
 TEST_F(DocumentSalvage, EveryLossOfADestroyedPageIsNamedOrNeedsABackup) {
   unsigned named = 0;
   unsigned unnamed = 0;

@@ -41,9 +41,9 @@ shows limit: backup before a power failure
 41 transaction
 42 change
 43 inspect
-3044 harm: shortened file in shop
+44 harm: zeroed sector in shop
 45 compact
-46 repair: consent to discard; repair by restore; harmful repair
+46 repair: repair by salvage; harmless repair
 48 refresh
 49 change
 50 backup: backup verified
@@ -113,7 +113,7 @@ shows limit: backup before a power failure
 126 change
 127 inspect
 128 refresh
-53129 harm: flipped bit in shop
+129 harm: flipped bit in shop
 130 change
 131 change
 132 flush

@@ -141,7 +141,7 @@ shows purge during damage
 136 flush
 137 harm: zeroed sector in shop
 138 transaction
-139 backup
+139 backup: backup verified
 140 crash: kill
 141 flush
 142 disk
@@ -152,4 +152,4 @@ shows purge during damage
 147 backup
 148 purge
 149 change
-finish: salvaged
+finish

@@ -416,7 +416,7 @@ shows went back
 114 change
 116 backup
 117 refresh
-118 harm
+118 harm: flipped bit in shop
 119 backup
 120 change
 121 repair: restored
@@ -424,8 +424,8 @@ shows went back
 124 change
 125 harm: overwritten sector in shop
 126 flush
-127 backup: backup held
-128 repair
+127 backup
+128 repair: salvaged
 129 sync
 130 change
 131 close

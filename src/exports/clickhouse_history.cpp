@@ -11,6 +11,13 @@
 
 namespace varve::exports {
 
+Result<bool> has_rows(const output::ClickHousePost& post, const std::string& table) {
+  VARVE_ASSIGN(const std::string quoted, output::quoted_clickhouse_name(table));
+  VARVE_ASSIGN(const std::string rows,
+               post("SELECT count() FROM " + quoted + " FORMAT TabSeparated", ""));
+  return rows != "0\n";
+}
+
 Result<LoadHistory> LoadHistory::read(const ExportJob& job, const ScanRequest& request,
                                       const output::ClickHousePost& post, bool create) {
   LoadHistory history(job, request, post);
@@ -56,9 +63,8 @@ Result<void> LoadHistory::read_last() {
   cursor_ = model::Cursor::parse(cursor);
   if (cursor_) {
     // The table may have been emptied or made again since.
-    VARVE_ASSIGN(const std::string rows,
-                 post_("SELECT count() FROM " + table_ + " FORMAT TabSeparated", ""));
-    cursor_ = rows == "0\n" ? std::nullopt : cursor_;
+    VARVE_ASSIGN(const bool is_filled, has_rows(post_, job_.options.table));
+    cursor_ = is_filled ? cursor_ : std::nullopt;
   }
   return {};
 }

@@ -13,6 +13,9 @@
 
 namespace varve::exports {
 
+// `table` is the name as the user gave it.
+Result<bool> has_rows(const output::ClickHousePost& post, const std::string& table);
+
 class LoadHistory {
  public:
   // The arguments outlive the object.

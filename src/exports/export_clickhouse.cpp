@@ -65,6 +65,21 @@ Result<std::vector<std::size_t>> key_columns(const ExportJob& job,
   return key;
 }
 
+// A load only adds rows, so those of an earlier state would stay although they are no longer live.
+Result<void> refuse_earlier_state(const ExportJob& job, const output::ClickHousePost& post) {
+  if (job.face != Face::state || job.options.force) {
+    return {};
+  }
+  VARVE_ASSIGN(const bool is_filled, has_rows(post, job.options.table));
+  if (is_filled) {
+    return usage_error(job.options.table +
+                       " already has rows, and a load does not remove those that were deleted or "
+                       "hidden since; load an empty table and swap it in with EXCHANGE TABLES, or "
+                       "pass --force to add to them");
+  }
+  return {};
+}
+
 // A record's place is its key, so after a restore any row could replace that of another record.
 Result<ScanSummary> report_damage_only(const ExportJob& job, const ScanRequest& request) {
   job.observer.warn(
@@ -169,6 +184,7 @@ Result<void> load_clickhouse(const ExportJob& job, ScanRequest request) {
     VARVE_TRY(post(sql, ""));
   }
   VARVE_TRY(sink->check_table());
+  VARVE_TRY(refuse_earlier_state(job, post));
   CountingSink counted(*sink, job.observer);
   VARVE_ASSIGN(const ScanSummary summary, job.face == Face::log && !request.reverse
                                               ? send_log(job, request, post, *sink)

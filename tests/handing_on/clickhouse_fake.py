@@ -210,6 +210,19 @@ def check_types(varve, store):
     expect(run.returncode == 74 and not server.taken, run)
 
 
+def check_state(varve, store):
+    """Rows that are no longer live would stay in a table that is loaded again."""
+    server = Server()
+    for source in (("--face", "state"), ("--source-table", "posts")):
+        options = (*source, "--key", "seq")
+        run = server.load(varve, store, *options, plan=[(200, "0\n")])
+        expect(run.returncode == 0 and server.taken, run)
+        run = server.load(varve, store, *options, plan=[(200, "7\n")])
+        expect(run.returncode == 64 and "already has rows" in run.stderr and not server.taken, run)
+        run = server.load(varve, store, *options, "--force")
+        expect(run.returncode == 0 and server.taken[0][0].startswith("INSERT"), run)
+
+
 def check_login(varve, store):
     server = Server()
     env = {name: value for name, value in os.environ.items() if name != "CLICKHOUSE_USER"}
@@ -237,7 +250,8 @@ def main():
         subprocess.run([sys.executable, str(ORACLE / "make_jss.py"), "--out", store, "--segments",
                         "1", "--events", str(EVENTS), "--events-per-block", str(PER_BLOCK),
                         "--seed", "7"], check=True, stdout=subprocess.DEVNULL)
-        for part in (check, check_exceptions_with_status_200, check_types, check_login):
+        for part in (check, check_exceptions_with_status_200, check_types, check_state,
+                     check_login):
             part(sys.argv[1], store)
 
 

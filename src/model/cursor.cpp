@@ -15,6 +15,7 @@
 #include "model/column_types.hpp"
 #include "model/continuity.hpp"
 #include "model/descriptor.hpp"
+#include "model/extra_columns.hpp"
 #include "model/resumable_sink.hpp"
 
 namespace varve::model {
@@ -163,6 +164,35 @@ Result<Continuity> without_record(Answer kind, std::uint64_t last, std::string_v
                 {.cause = base::format("the last record that was read{} {}", number, how)});
 }
 
+// A landmark that was dropped, or that damage hides, shows nothing.
+Result<bool> has_landmark_changed(const Cursor& cursor, const LogExtent& extent,
+                                  const Format& format, StoreView& view) {
+  if (!cursor.landmark || cursor.landmark->number < extent.first ||
+      !CursorMaker(format, view.schema(Face::log)).needs_landmark()) {
+    return false;
+  }
+  const Landmark saved = *cursor.landmark;
+  VARVE_ASSIGN(const auto found,
+               cursor_of_first(records_numbered(saved.number, saved.number), format, view));
+  return found && Landmark::of(saved.number, found->fingerprint.value_or(0)) != saved;
+}
+
+// A record without a time has no segment either. In the text of its cursor, that field has the
+// landmark instead: its distance in the high half, and its fingerprint in the low one. Release 0.9
+// ignores the field there, whereas it would refuse a further one.
+bool has_landmark_field(const Cursor& cursor) {
+  return cursor.last && cursor.fingerprint && !cursor.time_us;
+}
+
+std::optional<std::uint64_t> landmark_field(const Cursor& cursor) {
+  if (!cursor.landmark || cursor.landmark->number >= cursor.last) {
+    return std::nullopt;
+  }
+  const std::uint64_t distance = cursor.last.value_or(0) - cursor.landmark->number;
+  return distance <= UINT32_MAX ? std::optional(distance << 32 | cursor.landmark->fingerprint)
+                                : std::nullopt;
+}
+
 }  // namespace
 
 std::string Cursor::text() const {
@@ -170,8 +200,9 @@ std::string Cursor::text() const {
   if (time_us) {
     time = std::bit_cast<std::uint64_t>(*time_us);
   }
+  const auto sixth = has_landmark_field(*this) ? landmark_field(*this) : segment;
   std::string out;
-  for (const auto& field : {last, store, epoch, fingerprint, time, segment}) {
+  for (const auto& field : {last, store, epoch, fingerprint, time, sixth}) {
     out += field ? base::format("{:x}-", *field) : "-";
   }
   out += segment_complete ? '1' : '0';
@@ -194,6 +225,10 @@ std::optional<Cursor> Cursor::parse(std::string_view text) {
   std::from_chars(rest.data(), rest.data() + rest.size(), cursor.truncations, 16);
   if (const auto time = fields[4]) {
     cursor.time_us = std::bit_cast<std::int64_t>(*time);
+  }
+  if (const auto field = fields[5]; field && has_landmark_field(cursor)) {
+    cursor.segment.reset();
+    cursor.landmark = Landmark::of(cursor.last.value_or(0) - (*field >> 32), *field);
   }
   return cursor.text() == text ? std::optional(cursor) : std::nullopt;
 }
@@ -320,6 +355,10 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
   if (by_extent.kind != Answer::continues || !cursor.last || last < extent.first) {
     return by_extent;
   }
+  VARVE_ASSIGN(const bool has_changed, has_landmark_changed(cursor, extent, format, view));
+  if (has_changed) {
+    return answer(Answer::went_back, extent, {.cause = "a record that was read has changed"});
+  }
   if (const Gap* const hole = hole_at(last, extent)) {
     return hole->recorded ? by_extent : unchecked(by_extent);
   }
@@ -369,7 +408,9 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
   }
   const History history = judge_history(found);
   if (history == History::same || history == History::unchecked) {
-    return is_there ? Continuity{.next = *finder.found} : by_extent;
+    Continuity out = is_there ? Continuity{.next = *finder.found} : by_extent;
+    out.next.landmark = cursor.landmark;
+    return out;
   }
   return without_record(history == History::went_back ? Answer::went_back : Answer::another_store,
                         last, is_there ? "has changed" : "is not in it", extent, view);
@@ -404,6 +445,12 @@ Result<std::optional<Cursor>> cursor_of_first(const Predicate& rows, const Forma
   FindingList ignored(0);
   VARVE_TRY(view.scan(request, finder, ignored));
   return finder.found;
+}
+
+Predicate records_numbered(std::uint64_t first, std::uint64_t last) {
+  Predicate rows;
+  rows.terms = {{std::string(k_number_column), base::format("{}..{}", first, last)}};
+  return rows;
 }
 
 CursorMaker::CursorMaker(const Format& format, const Schema& schema) : schema_(schema) {
@@ -445,8 +492,7 @@ std::uint64_t CursorMaker::number(const Batch& batch, std::size_t row, std::uint
          (index_ ? batch.columns[*index_].value<std::uint64_t>(row) : rows_before + row);
 }
 
-Cursor CursorMaker::after(const Batch& batch, std::size_t row, std::uint64_t number,
-                          const LogExtent& extent) const {
+std::uint64_t CursorMaker::fingerprint(const Batch& batch, std::size_t row) const {
   std::string hashes;
   for (const std::size_t at : fingerprint_) {
     const Column& column = batch.columns[at];
@@ -460,7 +506,12 @@ Cursor CursorMaker::after(const Batch& batch, std::size_t row, std::uint64_t num
     }
     hashes += ' ';
   }
-  Cursor cursor{number, extent.store, extent.epoch, base::xxh3_64(base::as_bytes(hashes))};
+  return base::xxh3_64(base::as_bytes(hashes));
+}
+
+Cursor CursorMaker::after(const Batch& batch, std::size_t row, std::uint64_t number,
+                          const LogExtent& extent) const {
+  Cursor cursor{number, extent.store, extent.epoch, fingerprint(batch, row)};
   cursor.truncations = extent.truncations.count();
   if (time_) {
     const Column& times = batch.columns[*time_];

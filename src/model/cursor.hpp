@@ -14,6 +14,19 @@
 
 namespace varve::model {
 
+// A cursor recognises its log by its last record. If that is a commit marker or a heartbeat, a log
+// that was restored and written again may have an equal one under the same number. So a cursor also
+// names the nearest earlier record that did not repeat a recent one (store/landmark.hpp).
+struct Landmark {
+  std::uint64_t number = 0;
+  std::uint32_t fingerprint = 0;  // the low half of the record's
+
+  static Landmark of(std::uint64_t number, std::uint64_t fingerprint) {
+    return {number, static_cast<std::uint32_t>(fingerprint)};
+  }
+  friend bool operator==(const Landmark&, const Landmark&) = default;
+};
+
 // What a cursor lacks is not checked, so one can be made from a bare sequence number.
 struct Cursor {
   // The reader has had every record up to this number.
@@ -28,6 +41,7 @@ struct Cursor {
   std::optional<std::uint64_t> segment = {};
   bool segment_complete = false;
   std::uint64_t truncations = 0;  // Truncations::count() when record `last` was last seen
+  std::optional<Landmark> landmark = {};
 
   // At most 120 characters, all of which can be part of a file name.
   std::string text() const;
@@ -72,8 +86,9 @@ Result<LogExtent> read_extent(StoreView& view);
 // Judges the cursor by the extent alone, which cannot show that a log went back within an epoch.
 // Holes after the cursor are the caller's to report when it reaches them.
 Continuity check_cursor(const Cursor& cursor, const LogExtent& extent);
-// The whole check, which also reads the cursor's record. `extent` is that of `view`. `reading`: the
-// reader's request, which matters only where it decides how rows are counted.
+// The whole check, which also reads the cursor's record and its landmark. `extent` is that of
+// `view`. `reading`: the reader's request, which matters only where it decides how rows are
+// counted.
 Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, const Format& format,
                                 StoreView& view, const ScanRequest& reading = {});
 
@@ -86,6 +101,10 @@ Result<std::optional<Cursor>> cursor_up_to(std::uint64_t limit, const LogExtent&
 Result<std::optional<Cursor>> cursor_of_first(const Predicate& rows, const Format& format,
                                               StoreView& view);
 
+// Selects the records [first, last] of a log that needs a landmark. Unlike the option `from`, this
+// filter seeks, and leaves out rows whose numbers damage hides.
+Predicate records_numbered(std::uint64_t first, std::uint64_t last);
+
 // Makes cursors from the rows of a scan.
 class CursorMaker {
  public:
@@ -96,9 +115,12 @@ class CursorMaker {
   bool has_sequence() const { return sequence_.has_value(); }
   // Whether a row's number is known only by counting the rows before it.
   bool counts_rows() const { return !sequence_ && !index_; }
+  // Records with a sequence number have a time too, and seldom repeat.
+  bool needs_landmark() const { return !has_sequence() && !counts_rows(); }
   // `rows_before`: the rows of the log that precede the batch.
   std::uint64_t number(const Batch& batch, std::size_t row, std::uint64_t rows_before,
                        const LogExtent& extent) const;
+  std::uint64_t fingerprint(const Batch& batch, std::size_t row) const;
   // The cursor after a row that has this number.
   Cursor after(const Batch& batch, std::size_t row, std::uint64_t number,
                const LogExtent& extent) const;

@@ -137,7 +137,7 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
       cursor = next_;
     }
     if (end && end->last > cursor.last) {
-      cursor = *end;
+      scan_.move_to(*end);
     }
     scan_.has_read_ = scan_.has_read_ || maker_.has_sequence();
     // A compaction may have dropped the last records of a closed segment.
@@ -201,7 +201,7 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
     const auto number = [&](std::size_t row) {
       return maker_.number(batch, row, rows_before, extent_);
     };
-    model::Cursor& cursor = scan_.cursor_;
+    const model::Cursor& cursor = scan_.cursor_;
     std::size_t newest = batch.rows - 1;
     std::size_t known = 0;
     if (maker_.has_sequence()) {
@@ -229,7 +229,8 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
       return true;
     }
     if (number(newest) > cursor.last) {
-      cursor = maker_.after(batch, newest, number(newest), extent_);
+      scan_.landmarks_.add(maker_, extent_, batch, known);
+      scan_.move_to(maker_.after(batch, newest, number(newest), extent_));
     }
     scan_.has_read_ = true;
     if (known != 0) {
@@ -361,6 +362,27 @@ Continuity ContinuedScan::beyond_filter(Continuity answer, const model::LogExten
   return later;
 }
 
+void ContinuedScan::move_to(const model::Cursor& cursor) {
+  cursor_ = cursor;
+  cursor_.landmark = landmarks_.before(cursor_);
+}
+
+model::Cursor ContinuedScan::cursor_within(const Batch& batch, std::size_t row) const {
+  const model::CursorMaker maker(format_, *batch.schema);
+  model::Cursor cursor = cursor_;
+  std::uint64_t number = maker.number(batch, row, 0, {});
+  if (!maker.has_sequence()) {
+    number += cursor.last.value_or(0) - maker.number(batch, batch.rows - 1, 0, {});
+  }
+  const model::Cursor own = maker.after(batch, row, number, {});
+  cursor.segment_complete = cursor.segment_complete && cursor.last == number;
+  cursor.last = number;
+  cursor.fingerprint = own.fingerprint;
+  cursor.time_us = own.time_us;
+  cursor.landmark = landmarks_.before(cursor);
+  return cursor;
+}
+
 ScanRequest ContinuedScan::after_cursor(ScanRequest request,
                                         const model::CursorMaker& maker) const {
   if (!has_read_) {
@@ -409,7 +431,8 @@ Result<ScanSummary> ContinuedScan::run(StoreView& view, ScanRequest request, Bat
       has_read_ = true;
       passed_.reset();
     }
-    cursor_ = answer.next;
+    VARVE_TRY(landmarks_.resume(answer.next, maker, extent, view));
+    move_to(answer.next);
   }
   // A filtered scan also passes the records that it does not deliver. Their end is found first,
   // because a later look could see records that the scan did not.

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "model/cursor.hpp"
+#include "store/landmark.hpp"
 
 namespace varve::store {
 
@@ -46,6 +47,8 @@ class ContinuedScan {
 
   // While the sink consumes a batch, the cursor is already after it.
   const model::Cursor& cursor() const { return cursor_; }
+  // The cursor after one row of the batch that the sink is consuming.
+  model::Cursor cursor_within(const Batch& batch, std::size_t row) const;
   // How far the last complete run read, which with a filter can be past the cursor.
   const std::optional<model::Cursor>& passed() const { return passed_; }
 
@@ -56,10 +59,12 @@ class ContinuedScan {
                      FindingSink& findings);
   Result<void> find_source_gaps(StoreView& view, const ScanRequest& request);
   model::Continuity beyond_filter(model::Continuity answer, const model::LogExtent& extent) const;
+  void move_to(const model::Cursor& cursor);
   ScanRequest after_cursor(ScanRequest request, const model::CursorMaker& maker) const;
 
   const Format& format_;
   model::Cursor cursor_;
+  LandmarkTracker landmarks_;
   OnBreak on_break_;
   std::optional<std::string> damaged_store_;  // set by stop_at_damage()
   bool asks_about_open_gaps_ = false;

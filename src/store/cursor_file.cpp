@@ -10,6 +10,25 @@
 
 namespace varve::store {
 
+namespace {
+
+// Release 0.9 kept the landmark in a second line, as the cursor after that record.
+std::optional<model::Cursor> parse_cursor_file(std::string_view text) {
+  const std::size_t line_end = text.find('\n');
+  auto cursor = model::Cursor::parse(text.substr(0, line_end));
+  if (!cursor || line_end == std::string_view::npos) {
+    return cursor;
+  }
+  const auto record = model::Cursor::parse(text.substr(line_end + 1));
+  if (!record) {
+    return std::nullopt;
+  }
+  cursor->landmark = model::Landmark::of(record->last.value_or(0), record->fingerprint.value_or(0));
+  return cursor;
+}
+
+}  // namespace
+
 Result<CursorFile> CursorFile::open(io::FileSystem& files, const std::string& path) {
   constexpr std::size_t k_max_bytes = 4096;
   const io::SplitPath place = io::split_path(path);
@@ -27,12 +46,8 @@ Result<CursorFile> CursorFile::open(io::FileSystem& files, const std::string& pa
   std::string text(k_max_bytes, ' ');
   VARVE_TRY(file.lock_->read_at(std::as_writable_bytes(std::span(text)), 0));
   text.erase(text.find_last_not_of(" \r\n") + 1);
-  const std::size_t line_end = text.find('\n');
-  file.cursor_ = model::Cursor::parse(text.substr(0, line_end));
-  if (line_end != std::string::npos) {
-    file.landmark_ = model::Cursor::parse(text.substr(line_end + 1));
-  }
-  if ((!file.cursor_ && !text.empty()) || (!file.landmark_ && line_end != std::string::npos)) {
+  file.cursor_ = parse_cursor_file(text);
+  if (!file.cursor_ && !text.empty()) {
     return fail(ErrorCode::invalid_argument, "cursor-file",
                 "this file does not contain a cursor; name a new file, and the start with --from",
                 path);
@@ -40,9 +55,8 @@ Result<CursorFile> CursorFile::open(io::FileSystem& files, const std::string& pa
   return file;
 }
 
-Result<void> CursorFile::save(const model::Cursor& cursor,
-                              const std::optional<model::Cursor>& landmark) {
-  if (cursor_ == cursor && landmark_ == landmark) {
+Result<void> CursorFile::save(const model::Cursor& cursor) {
+  if (cursor_ == cursor) {
     return {};
   }
   const std::string staging = "." + name_ + ".tmp";
@@ -51,12 +65,11 @@ Result<void> CursorFile::save(const model::Cursor& cursor,
   VARVE_ASSIGN(auto lock, directory_->open_file(staging, io::OpenMode::read_write));
   VARVE_TRY(lock->lock(io::LockKind::exclusive));
   VARVE_TRY(io::take_after(staged.file(), *directory_, name_, io::MadeFor::writing));
-  const std::string text = cursor.text() + '\n' + (landmark ? landmark->text() + '\n' : "");
+  const std::string text = cursor.text() + '\n';
   VARVE_TRY(staged.file().write_at(base::as_bytes(text), 0));
   VARVE_TRY(staged.publish(name_, io::Replace::yes));
   lock_ = std::move(lock);
   cursor_ = cursor;
-  landmark_ = landmark;
   return {};
 }
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A file that keeps a reader's cursor between runs, as one line of text. A second line has its
-// landmark (landmark.hpp), if it needs one.
+// A file that keeps a reader's cursor between runs, as one line of text.
 #pragma once
 
 #include <memory>
@@ -19,9 +18,8 @@ class CursorFile {
 
   // Nullopt if the file is empty.
   const std::optional<model::Cursor>& cursor() const { return cursor_; }
-  const std::optional<model::Cursor>& landmark() const { return landmark_; }
   // Atomic and durable.
-  Result<void> save(const model::Cursor& cursor, const std::optional<model::Cursor>& landmark);
+  Result<void> save(const model::Cursor& cursor);
 
  private:
   CursorFile() = default;
@@ -30,7 +28,6 @@ class CursorFile {
   std::string name_;
   std::unique_ptr<io::File> lock_;  // the file that has the name
   std::optional<model::Cursor> cursor_;
-  std::optional<model::Cursor> landmark_;
 };
 
 }  // namespace varve::store

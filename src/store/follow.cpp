@@ -21,7 +21,6 @@
 #include "store/complete_scan.hpp"
 #include "store/continued_scan.hpp"
 #include "store/followed_store.hpp"
-#include "store/landmark.hpp"
 
 namespace varve::store {
 
@@ -100,13 +99,12 @@ bool passes(const Error& error) {
 class Follower {
  public:
   Follower(const Format& format, io::FileSystem& files, const FollowRequest& request,
-           FollowOutput& output, FindingSink& findings, Landmark* landmark)
+           FollowOutput& output, FindingSink& findings)
       : format_(format),
         files_(files),
         request_(request),
         output_(output),
-        findings_(findings, files, request.path),
-        landmark_(landmark) {
+        findings_(findings, files, request.path) {
     rows_.limit = UINT64_MAX;  // the rows that are skipped must not count
     if (request.cursor || (!request.from_end && !request.from_time_us)) {
       start_at(request.cursor.value_or(model::Cursor()));
@@ -255,7 +253,6 @@ class Follower {
       lines.text.clear();
       return more;
     };
-    model::Cursor cursor = scan_->cursor();
     // The limit counts lines, and a form such as `--as v1` prints none for some rows.
     const bool is_whole = left_ >= batch.rows;
     std::size_t row = 0;
@@ -267,31 +264,9 @@ class Follower {
       stopped_ = true;
       return false;
     }
-    if (!is_whole) {
-      cursor = cursor_within(batch, row - 1);
-    }
-    if (landmark_ != nullptr) {
-      landmark_->add(format_, batch, std::min(row, batch.rows), cursor);
-    }
-    VARVE_TRY(report(cursor));
+    VARVE_TRY(report(is_whole ? scan_->cursor() : scan_->cursor_within(batch, row - 1)));
     stopped_ = left_ == 0;
     return !stopped_;
-  }
-
-  // The cursor after one row of the batch that the scan is delivering.
-  model::Cursor cursor_within(const Batch& batch, std::size_t row) const {
-    const model::CursorMaker maker(format_, *batch.schema);
-    model::Cursor cursor = scan_->cursor();
-    std::uint64_t number = maker.number(batch, row, 0, {});
-    if (!maker.has_sequence()) {
-      number += cursor.last.value_or(0) - maker.number(batch, batch.rows - 1, 0, {});
-    }
-    const model::Cursor own = maker.after(batch, row, number, {});
-    cursor.segment_complete = cursor.segment_complete && cursor.last == number;
-    cursor.last = number;
-    cursor.fingerprint = own.fingerprint;
-    cursor.time_us = own.time_us;
-    return cursor;
   }
 
   // A filter may match nothing for days. Once the segment of its last record is closed, the place
@@ -334,7 +309,6 @@ class Follower {
     if (!scan_ || left_ == 0) {
       return {};
     }
-    VARVE_TRY(check_landmark(view));
     VARVE_TRY(report_listed_gaps(view));
     model::FunctionSink sink([&](const Batch& batch) { return print(view, batch); });
     VARVE_ASSIGN(const ScanSummary summary, scan_->run(view, rows_, sink, findings_));
@@ -347,19 +321,6 @@ class Follower {
     is_ahead_ = is_ahead_ && left_ == request_.scan.limit;
     if (!std::exchange(stopped_, false) && !is_ahead_) {
       VARVE_TRY(report(place_after_poll()));
-    }
-    return {};
-  }
-
-  Result<void> check_landmark(StoreView& view) {
-    if (landmark_ == nullptr || has_looked_) {
-      return {};
-    }
-    VARVE_ASSIGN(const auto how, landmark_->resume(scan_->cursor(), format_, view));
-    if (how) {
-      VARVE_TRY(on_break(*how));
-      rows_.options.erase("from");
-      start_at(how->next);
     }
     return {};
   }
@@ -434,9 +395,6 @@ class Follower {
     if (how.kind == model::Continuity::Kind::restarted || how.is_closed_gap() ||
         request_.allow_gap) {
       output_.interrupted(how);
-      if (landmark_ != nullptr) {
-        landmark_->forget();
-      }
       return {};
     }
     broken_ = true;
@@ -455,7 +413,6 @@ class Follower {
   // For the reads that find the start or complete a batch, and the damage that they have met.
   model::FindingTap watched_{&findings_, std::bind_front(&Follower::judge_outside_scan, this)};
   Result<void> outside_scan_;
-  Landmark* landmark_;  // may be null
   ScanRequest rows_ = request_.scan;
   std::optional<ContinuedScan> scan_;  // once the start is known
   std::set<std::string> listed_;       // the gaps that the output has been given
@@ -473,12 +430,7 @@ class Follower {
 
 Result<Verdict> follow(const Format& format, io::FileSystem& files, const FollowRequest& request,
                        FollowOutput& output, FindingSink& findings) {
-  return Follower(format, files, request, output, findings, nullptr).run();
-}
-
-Result<Verdict> follow(const Format& format, io::FileSystem& files, const FollowRequest& request,
-                       FollowOutput& output, FindingSink& findings, Landmark& landmark) {
-  return Follower(format, files, request, output, findings, &landmark).run();
+  return Follower(format, files, request, output, findings).run();
 }
 
 }  // namespace varve::store

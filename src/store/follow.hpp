@@ -16,8 +16,6 @@
 
 namespace varve::store {
 
-class Landmark;  // store/landmark.hpp
-
 // The lines of a batch that have not been written yet.
 struct FollowLines {
   std::string text;
@@ -66,8 +64,5 @@ class FollowOutput {
 // Returns the worst verdict seen, in which a torn tail does not count. Reports each finding once.
 Result<Verdict> follow(const Format& format, io::FileSystem& files, const FollowRequest& request,
                        FollowOutput& output, FindingSink& findings);
-// The same for a reader that saves `landmark` with each cursor that its output is given.
-Result<Verdict> follow(const Format& format, io::FileSystem& files, const FollowRequest& request,
-                       FollowOutput& output, FindingSink& findings, Landmark& landmark);
 
 }  // namespace varve::store

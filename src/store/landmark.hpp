@@ -1,45 +1,34 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A cursor recognises its log by its last record. If that is a commit marker or a heartbeat, a log
-// that was restored and written again may have an equal one under the same number. So a reader also
-// keeps a landmark: the last record before that one which did not repeat a recent one.
-//
-// Records with a sequence number have a time too, and need no landmark.
+// Chooses the landmark (model/cursor.hpp) of each cursor of a ContinuedScan. In a log that needs
+// none, it does nothing.
 #pragma once
 
 #include <optional>
 #include <unordered_set>
-#include <utility>
+#include <vector>
 
 #include "model/cursor.hpp"
 
 namespace varve::store {
 
-class Landmark {
+class LandmarkTracker {
  public:
-  // `saved` is what before() returned in an earlier run.
-  explicit Landmark(std::optional<model::Cursor> saved = {}) : record_(saved) {}
+  // Starts again at a cursor at which the log continues. Decodes only the records just before it.
+  Result<void> resume(const model::Cursor& cursor, const model::CursorMaker& maker,
+                      const model::LogExtent& extent, StoreView& view);
+  // Takes the rows of the next batch, from `first_row` on.
+  void add(const model::CursorMaker& maker, const model::LogExtent& extent, const Batch& batch,
+           std::size_t first_row);
 
-  // Call it before the first add(). Returns `went_back` if the log has another record in the
-  // landmark's place, and nullopt otherwise; the check of `cursor` itself is the caller's. Decodes
-  // only the landmark and the records just before `cursor`.
-  Result<std::optional<model::Continuity>> resume(const model::Cursor& cursor, const Format& format,
-                                                  StoreView& view);
-  // Takes the first `rows` rows of a batch. `cursor` is after the last of them.
-  void add(const Format& format, const Batch& batch, std::size_t rows, const model::Cursor& cursor);
-  // For a log that does not continue.
-  void forget() { *this = Landmark(); }
-
-  // What to save with `cursor`, if anything. The cursor's own record never serves, because a marker
-  // seems new the first time that it is read.
-  std::optional<model::Cursor> before(const model::Cursor& cursor) const;
+  // The landmark of a cursor within or after the last batch. The cursor's own record never serves,
+  // because a marker seems new the first time that it is read.
+  std::optional<model::Landmark> before(const model::Cursor& cursor) const;
 
  private:
   bool is_new(std::uint64_t fingerprint);
-  void keep(const model::Cursor& record) { earlier_record_ = std::exchange(record_, record); }
 
-  // The last two records that seemed new.
-  std::optional<model::Cursor> record_;
-  std::optional<model::Cursor> earlier_record_;
+  // The records that seemed new: those of the last batch, and one before them.
+  std::vector<model::Landmark> candidates_;
   // The fingerprints of the recent records, in two generations of limited size.
   std::unordered_set<std::uint64_t> recent_;
   std::unordered_set<std::uint64_t> older_;

@@ -68,6 +68,23 @@ def check_types(engine):
     expect(engine.ask(same), wanted.split()[0], "DateTime64, LowCardinality and JSON text")
 
 
+def check_repeated_loads(engine):
+    def load(store, table, *options):
+        words = ["export", store, "--to", "clickhouse", "--url", engine.url, "--table", table]
+        return subprocess.run([VARVE, *words, "--create", *options], check=False).returncode
+
+    posts = "archive", "posts", "--source-table", "posts", "--key", "uri"
+    expect([load(*posts), load(*posts), load(*posts, "--force")], [0, 64, 0], "loads of live rows")
+
+    # Two histories that end in the same commit marker.
+    for name, order in (("first", "BBBB"), ("other", "DDDD")):
+        subprocess.run([VARVE, "init", "--format", "arena", "--bare", name], check=True)
+        lines = (json.dumps({"payload": {"$bytes": one}}) for one in ("CCCC", order, "CCCC"))
+        subprocess.run([VARVE, "append", name], input="\n".join(lines), text=True, check=True)
+    codes = [load(store, "orders") for store in ("first", "first", "other")]
+    expect(codes, [0, 0, 64], "loads of a log that repeats a record")
+
+
 def check_cluster(engine):
     totals = "SELECT count(), sum(seq) FROM shard FINAL"
     engine.run(block("A cluster", "sh"))
@@ -100,6 +117,7 @@ def main():
                 engine = Engine(f"http://127.0.0.1:{int(server.stdout.readline())}")
                 print("ClickHouse", engine.ask("SELECT version()"))
                 check_types(engine)
+                check_repeated_loads(engine)
                 check_cluster(engine)
             finally:
                 server.kill()

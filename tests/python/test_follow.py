@@ -105,6 +105,21 @@ class Follow(ArchiveTest):
         self.assertWarns(varve.DamageWarning, drain, damaged, allow_gap=True)
         self.assertRaisesRegex(varve.Error, "allow_gap=True", drain, damaged)
 
+    def test_an_equal_commit_marker_does_not_hide_another_history(self):
+        def log(name, *payloads):
+            varve.create(self.scratch / name, "arena", bare=True)
+            with varve.writer(self.scratch / name) as writer:
+                for payload in payloads:
+                    writer.append({"payload": {"$bytes": payload}})
+            return varve.open(self.scratch / name)
+
+        first = log("first", "AAAA", "CCCC", "BBBB", "CCCC")
+        cursor = list(first.follow(idle_exit=0))[-1].cursor
+        self.assertEqual(list(first.follow(cursor=cursor, idle_exit=0)), [])
+        other = log("other", "AAAA", "CCCC", "DDDD", "CCCC")
+        with self.assertRaisesRegex(varve.Error, "went back"):
+            list(other.follow(cursor=cursor, idle_exit=0))
+
     def test_what_cannot_apply_is_refused(self):
         self.assertRaisesRegex(varve.Error, "not a cursor", drain, ARCHIVE, cursor="17")
         for options in ({"table": "state"}, {"reverse": True}, {"active_only": True}):

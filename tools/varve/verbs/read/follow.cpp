@@ -14,7 +14,6 @@
 #include "remote/common/address.hpp"
 #include "store/cursor_file.hpp"
 #include "store/follow.hpp"
-#include "store/landmark.hpp"
 #include "verbs/read/scan_verb.hpp"
 #include "verbs/read/table_choice.hpp"
 
@@ -29,14 +28,10 @@ class FollowPrinter final : public store::FollowOutput {
  public:
   // `file` may be null.
   FollowPrinter(Session& session, std::string path, store::CursorFile* file)
-      : session_(session),
-        path_(std::move(path)),
-        file_(file),
-        landmark_(file != nullptr ? file->landmark() : std::nullopt) {}
+      : session_(session), path_(std::move(path)), file_(file) {}
   Result<bool> write(std::string_view line) override { return session_.out().write(line); }
   Result<bool> reached(const model::Cursor& cursor) override {
     reached_ = cursor;
-    reached_landmark_ = landmark_.before(cursor);
     if (std::chrono::steady_clock::now() - saved_at_ >= k_cursor_save_interval) {
       VARVE_TRY(save());
     }
@@ -60,13 +55,11 @@ class FollowPrinter final : public store::FollowOutput {
   }
   // The outcome of saving the cursor after the last poll.
   const Result<void>& saved() const { return saved_; }
-  store::Landmark& landmark() { return landmark_; }
 
  private:
   // The cursor never passes a record that the output may still lose.
   Result<void> save() {
-    if (file_ == nullptr || !reached_ ||
-        (reached_ == file_->cursor() && reached_landmark_ == file_->landmark())) {
+    if (file_ == nullptr || !reached_ || reached_ == file_->cursor()) {
       return {};
     }
     VARVE_TRY(session_.out().finish());
@@ -78,15 +71,13 @@ class FollowPrinter final : public store::FollowOutput {
       return fail_errno(errno, "sync", "standard output");
     }
     saved_at_ = std::chrono::steady_clock::now();
-    return file_->save(*reached_, reached_landmark_);
+    return file_->save(*reached_);
   }
 
   Session& session_;
   std::string path_;
   store::CursorFile* file_;
-  store::Landmark landmark_;
   std::optional<model::Cursor> reached_;
-  std::optional<model::Cursor> reached_landmark_;
   std::chrono::steady_clock::time_point saved_at_;
   Result<void> saved_;
 };
@@ -160,11 +151,8 @@ Result<int> follow(Session& session, const std::string& path) {
   }
   FollowPrinter output(session, target.path, file ? &*file : nullptr);
   FindingPrinter findings(session, target.path, limit);
-  io::FileSystem& files = session.context().files;
-  VARVE_ASSIGN(
-      const Verdict verdict,
-      file ? store::follow(*target.format, files, request, output, findings, output.landmark())
-           : store::follow(*target.format, files, request, output, findings));
+  VARVE_ASSIGN(const Verdict verdict,
+               store::follow(*target.format, session.context().files, request, output, findings));
   findings.finish();
   VARVE_TRY(output.saved());
   return SignalGuard::pending() != 0 ? 128 + SignalGuard::pending() : exit_code(verdict);

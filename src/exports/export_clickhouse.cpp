@@ -163,6 +163,11 @@ Result<void> load_clickhouse(const ExportJob& job, ScanRequest request) {
   if (options.url.empty() || options.table.empty() || !options.output.empty()) {
     return usage_error("--to clickhouse needs --url and --table, and does not take -o");
   }
+  if (job.face == Face::log && store::has_several_logs(job.format, job.view)) {
+    return usage_error(
+        "this directory contains one log per tenant, and their keys repeat; load each tenant's "
+        "directory into a table of its own");
+  }
   VARVE_ASSIGN(request.columns, typed_columns(job, "clickhouse"));
   output::ClickHouseTable table;
   table.schema = &job.view.schema(job.face);

@@ -172,7 +172,7 @@ class FileExport {
     plan_.coming = [this](const ExportMark& behind) { exporter_.coming(behind); };
     const auto marked = MarkedPlace::parse(mark);
     if (request_.face != Face::log || request_.reverse || request_.limit != UINT64_MAX ||
-        (mark.rows != 0 && !marked)) {
+        (mark.rows != 0 && !marked) || store::has_several_logs(job_.format, job_.view)) {
       return {};
     }
     VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(job_.view));

@@ -51,6 +51,11 @@ Result<std::uint64_t> first_sequence(StoreView& view, const model::LogExtent& ex
 
 }  // namespace
 
+bool has_several_logs(const Format& format, StoreView& view) {
+  // In a typed table of an archive, a record's field may have that name.
+  return !format.has_seq() && view.schema(Face::log).find("tenant") >= 0;
+}
+
 // One scan of the view.
 class ContinuedScan::Pass final : public model::ResumableSink, public FindingSink {
  public:
@@ -397,7 +402,7 @@ ScanRequest ContinuedScan::after_cursor(ScanRequest request,
 
 Result<ScanSummary> ContinuedScan::run(StoreView& view, ScanRequest request, BatchSink& sink,
                                        FindingSink& findings) {
-  VARVE_ASSERT(request.face == Face::log && !request.reverse);
+  VARVE_ASSERT(request.face == Face::log && !request.reverse && !has_several_logs(format_, view));
   if (cursor_.last == UINT64_MAX) {
     return ScanSummary{};  // no record can follow
   }

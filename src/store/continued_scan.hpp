@@ -19,6 +19,9 @@
 
 namespace varve::store {
 
+// Whether the view has one log per tenant. Their numbers repeat, so no cursor applies to it.
+bool has_several_logs(const Format& format, StoreView& view);
+
 class ContinuedScan {
  public:
   // Gets every answer but `continues`. An error ends the run with the cursor where it was;

@@ -294,7 +294,7 @@ class Follower {
   }
 
   Result<void> look_once(StoreView& view) {
-    if (view.schema(Face::log).find("tenant") >= 0) {
+    if (has_several_logs(format_, view)) {
       return fail(ErrorCode::invalid_argument, "tenants",
                   "this directory contains one log per tenant; follow one tenant's directory",
                   request_.path);

@@ -15,6 +15,37 @@ def edge(source, target):
                          "properties": None, "validFrom": 0, "validTo": 0}}
 
 
+class ExportOfTenants(EngineTest):
+    """Each tenant's log counts its records from 0."""
+
+    def setUp(self):
+        super().setUp()
+        self.data = self.work / "data"
+        (self.data / "tenants").mkdir(parents=True)
+        for tenant, ids in (("61", "abc"), ("62", "xy")):
+            init_tenant(self.data / "tenants" / tenant)
+            self.append(tenant, ids)
+
+    def append(self, tenant, ids):
+        feed = "".join(record(document(one, "text")) for one in ids)
+        varve("append", self.data / "tenants" / tenant, feed=feed)
+
+    def test_a_resumable_export_has_the_records_of_every_tenant(self):
+        varve("export", self.data, "--resume", "-o", self.work / "log.jsonl")
+        self.assertEqual((self.work / "log.jsonl").read_text().count("\n"), 5)
+
+    def test_a_dataset_has_the_records_of_every_tenant_or_is_refused(self):
+        export = "export", self.data, "--partition-by", "tenant", "-o", self.work / "dataset"
+        first = varve(*export, expect=(0, 73))
+        if first.returncode == 73:
+            self.skipTest("a dataset needs DuckDB's library")
+        self.assertIn("added 5 rows", first.stderr)
+        self.append("62", "z")
+        self.assertIn("added 1 row", varve(*export).stderr)
+        self.append("61", "d")
+        varve(*export, expect=(64,))
+
+
 class Tenant(EngineTest):
     def setUp(self):
         super().setUp()

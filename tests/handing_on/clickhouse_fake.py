@@ -223,6 +223,16 @@ def check_state(varve, store):
         expect(run.returncode == 0 and server.taken[0][0].startswith("INSERT"), run)
 
 
+def check_tenants(varve, store):
+    """The records of two tenants would have the same keys."""
+    server, data = Server(), pathlib.Path(store).with_name("data")
+    (data / "tenants").mkdir(parents=True)
+    subprocess.run([varve, "init", "--format", "arena", "--dimensions", "4096",
+                    data / "tenants/61"], check=True, capture_output=True)
+    run = server.load(varve, data)
+    expect(run.returncode == 64 and "per tenant" in run.stderr and server.seen == 0, run)
+
+
 def check_login(varve, store):
     server = Server()
     env = {name: value for name, value in os.environ.items() if name != "CLICKHOUSE_USER"}
@@ -251,7 +261,7 @@ def main():
                         "1", "--events", str(EVENTS), "--events-per-block", str(PER_BLOCK),
                         "--seed", "7"], check=True, stdout=subprocess.DEVNULL)
         for part in (check, check_exceptions_with_status_200, check_types, check_state,
-                     check_login):
+                     check_tenants, check_login):
             part(sys.argv[1], store)
 
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A log continues at the cursor in the dataset's marker. The rows of a state have no order to
-// continue in: they are read from the start, and those that were exported are compared by digest.
+// A log continues at the cursor in the dataset's marker. The rows of a state, or of several
+// tenants' logs, have no order to continue in: they are read from the start, and those that were
+// exported are compared by digest.
 // With --apply-deletes, a state instead gains the live records after the cursor, in one commit, and
 // then loses those that the log has ended since.
 //
@@ -76,8 +77,9 @@ class DatasetExport final : public BatchSink, public FindingSink {
 
   Result<void> run(const ScanRequest& request) {
     // The first release kept a digest also for a log without sequence numbers.
-    const bool by_cursor =
-        job_.face == Face::log && (before_.cursor || before_.rows == 0 || job_.format.has_seq());
+    const bool by_cursor = job_.face == Face::log &&
+                           !store::has_several_logs(job_.format, job_.view) &&
+                           (before_.cursor || before_.rows == 0 || job_.format.has_seq());
     VARVE_ASSIGN(const ScanSummary summary, by_cursor                    ? continue_log(request)
                                             : job_.options.apply_deletes ? continue_state(request)
                                                                          : read_again(request));
@@ -231,7 +233,7 @@ class DatasetExport final : public BatchSink, public FindingSink {
       return read_again(asked, true);
     }
     if ((!summary && summary.error().reason == k_changed) || (summary && !sink.end())) {
-      const bool can_follow = before_.cursor.has_value();
+      const bool can_follow = before_.cursor && is_deletable_;
       return other_source(std::string("its first rows are not the exported ones") +
                           (can_follow ? "; --apply-deletes keeps live records current" : ""));
     }

@@ -493,7 +493,9 @@ std::uint64_t CursorMaker::number(const Batch& batch, std::size_t row, std::uint
 }
 
 std::uint64_t CursorMaker::fingerprint(const Batch& batch, std::size_t row) const {
+  std::array<char, 20> digits{};
   std::string hashes;
+  hashes.reserve(fingerprint_.size() * (digits.size() + 1));
   for (const std::size_t at : fingerprint_) {
     const Column& column = batch.columns[at];
     if (column.layout != Column::Layout::absent && !column.is_null(row)) {
@@ -502,7 +504,9 @@ std::uint64_t CursorMaker::fingerprint(const Batch& batch, std::size_t row) cons
           width == 0
               ? column.bytes(row)
               : std::string_view(static_cast<const char*>(column.values) + row * width, width);
-      hashes += std::to_string(base::xxh3_64(base::as_bytes(value)));
+      const std::uint64_t hash = base::xxh3_64(base::as_bytes(value));
+      hashes.append(digits.data(),
+                    std::to_chars(digits.data(), digits.data() + digits.size(), hash).ptr);
     }
     hashes += ' ';
   }

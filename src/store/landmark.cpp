@@ -14,13 +14,30 @@ namespace {
 // A marker that returns less often than this passes for a landmark.
 constexpr std::size_t k_recent_records = 1024;
 
+// The slot that has the key, or else the free one that would get it.
+std::uint64_t& slot_in_generation(std::vector<std::uint64_t>& slots, std::uint64_t key) {
+  constexpr std::size_t k_slots = 2 * k_recent_records;
+  slots.resize(k_slots);
+  std::size_t at = key % k_slots;
+  while (slots[at] != 0 && slots[at] != key) {
+    at = (at + 1) % k_slots;
+  }
+  return slots[at];
+}
+
 }  // namespace
 
 bool LandmarkTracker::is_new(std::uint64_t fingerprint) {
-  if (recent_.size() == k_recent_records) {
+  if (recent_count_ == k_recent_records) {
     older_ = std::exchange(recent_, {});
+    recent_count_ = 0;
   }
-  return recent_.insert(fingerprint).second && !older_.contains(fingerprint);
+  const std::uint64_t key = std::max<std::uint64_t>(fingerprint, 1);
+  if (std::exchange(slot_in_generation(recent_, key), key) == key) {
+    return false;
+  }
+  ++recent_count_;
+  return slot_in_generation(older_, key) != key;
 }
 
 std::optional<model::Landmark> LandmarkTracker::before(const model::Cursor& cursor) const {

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <optional>
-#include <unordered_set>
 #include <vector>
 
 #include "model/cursor.hpp"
@@ -29,9 +28,11 @@ class LandmarkTracker {
 
   // The records that seemed new: those of the last batch, and one before them.
   std::vector<model::Landmark> candidates_;
-  // The fingerprints of the recent records, in two generations of limited size.
-  std::unordered_set<std::uint64_t> recent_;
-  std::unordered_set<std::uint64_t> older_;
+  // The fingerprints of the recent records, in two generations of limited size. Every record passes
+  // through them, so they are flat: open addressing, at most half full, and 0 in a free slot.
+  std::vector<std::uint64_t> recent_;
+  std::vector<std::uint64_t> older_;
+  std::size_t recent_count_ = 0;
 };
 
 }  // namespace varve::store

@@ -2,8 +2,10 @@
 #include "remote/remote_view.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "base/reasons.hpp"
 #include "jss/commands/view.hpp"
@@ -21,6 +23,8 @@ namespace varve::serve {
 namespace {
 
 constexpr unsigned k_most_new_beginnings = 2;  // section 17.5
+// Of the memory limit, for each block that waits for its confirmation. A usual one takes an eighth.
+constexpr std::uint64_t k_bytes_per_held_block = std::uint64_t{16} << 20;
 
 // Pass on, and remember that something was.
 class NotedFindings final : public FindingSink {
@@ -61,6 +65,47 @@ class NotedRows final : public ExplainSink {
 
  private:
   ExplainSink& to_;
+};
+
+// Holds batches back until `confirm` has succeeded after their arrival. That costs a request, so
+// each round is twice as large as the last one, up to a limit.
+class ConfirmedBatches final : public BatchSink {
+ public:
+  ConfirmedBatches(BatchSink& to, std::function<Result<void>()> confirm, std::uint64_t max_batches)
+      : to_(to), confirm_(std::move(confirm)), max_batches_(max_batches) {}
+
+  Result<bool> consume(Batch batch) override {
+    held_.push_back(std::move(batch));
+    if (held_.size() >= round_) {
+      round_ = std::min(2 * round_, max_batches_);
+      VARVE_TRY(flush());
+    }
+    return wants_more_;
+  }
+
+  // Call it after the last batch too.
+  Result<void> flush() {
+    if (!std::exchange(wants_more_, false)) {
+      return {};
+    }
+    VARVE_TRY(confirm_());
+    for (Batch& batch : std::exchange(held_, {})) {
+      VARVE_ASSIGN(const bool more, to_.consume(std::move(batch)));
+      if (!more) {
+        return {};
+      }
+    }
+    wants_more_ = true;
+    return {};
+  }
+
+ private:
+  BatchSink& to_;
+  const std::function<Result<void>()> confirm_;
+  const std::uint64_t max_batches_;
+  std::vector<Batch> held_;
+  std::uint64_t round_ = 1;
+  bool wants_more_ = true;
 };
 
 // A view of a local format over remote files, opened when it is first needed.
@@ -217,6 +262,11 @@ class ArchiveView final : public GuardedView {
     if (request.face == Face::log && request.options.contains(model::k_active_only_option)) {
       return jss::scan_active_log(*this, request, sink, findings);
     }
+    if (const auto listing = request.face == Face::log && request.reverse
+                                 ? listing_to_confirm(request, sink)
+                                 : nullptr) {
+      return scan_backwards(*listing, request, sink, findings);
+    }
     if (request.face == Face::log) {
       return checked(request, sink, scan_remote_log(scan_source(), request, sink, findings));
     }
@@ -296,17 +346,33 @@ class ArchiveView final : public GuardedView {
   }
   // A block does not show its generation, so only another listing can confirm a scan. A follower
   // gets the newer rows in its next run.
+  std::shared_ptr<const Listing> listing_to_confirm(const ScanRequest& request,
+                                                    BatchSink& sink) const {
+    const auto held = held_.lock();
+    return held && held->needs_same_rows(request) && sink.resumable_sink() == nullptr ? held
+                                                                                      : nullptr;
+  }
+  Result<void> confirm(const Listing& listing, const Predicate& predicate) const {
+    VARVE_ASSIGN(const bool outdated, is_outdated(*source_.archive, listing.segments, predicate));
+    return outdated ? model::outdated_snapshot(source_.archive->url()) : Result<void>();
+  }
   Result<ScanSummary> checked(const ScanRequest& request, BatchSink& sink,
                               Result<ScanSummary> summary) const {
-    if (const auto held = held_.lock();
-        summary && held && held->needs_same_rows(request) && sink.resumable_sink() == nullptr) {
-      VARVE_ASSIGN(const bool outdated,
-                   is_outdated(*source_.archive, held->segments, request.predicate));
-      if (outdated) {
-        return model::outdated_snapshot(source_.archive->url());
-      }
+    if (const auto listing = summary ? listing_to_confirm(request, sink) : nullptr) {
+      VARVE_TRY(confirm(*listing, request.predicate));
     }
     return summary;
+  }
+  // A reader that has enough of the newest rows does not wait for an error after them. They would
+  // lack a record whose new version follows the listing, and whose old one was dropped.
+  Result<ScanSummary> scan_backwards(const Listing& listing, const ScanRequest& request,
+                                     BatchSink& sink, FindingSink& findings) const {
+    ConfirmedBatches confirmed(
+        sink, [&] { return confirm(listing, request.predicate); },
+        request.max_memory_bytes / k_bytes_per_held_block);
+    auto summary = scan_remote_log(scan_source(), request, confirmed, findings);
+    const Result<void> flushed = confirmed.flush();
+    return summary && !flushed ? std::unexpected(flushed.error()) : summary;
   }
 
   static bool lacks_planner(const Error& error) {

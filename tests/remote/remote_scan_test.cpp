@@ -417,6 +417,13 @@ TEST_F(RemoteScan, ViewsOfASnapshotKeepItsEndOrFail) {
     const auto outdated = try_scan(*later, commits).summary;
     ASSERT_FALSE(outdated);
     EXPECT_EQ(exit_code(outdated.error()), 75);
+    // A reader of the newest rows does not wait for an error after them.
+    ScanRequest backwards;
+    backwards.reverse = true;
+    const auto newest = try_scan(*later, backwards);
+    ASSERT_FALSE(newest.summary);
+    EXPECT_EQ(exit_code(newest.summary.error()), 75);
+    EXPECT_EQ(newest.lines.size(), 0U);
     EXPECT_EQ(state_of(*single_pass), state_of(*open_view(archive_)));
   }
 }

@@ -97,6 +97,24 @@ class BookmarkingSource final : public SegmentSource {
   SegmentSource& segments_;
 };
 
+// Fails at the first batch after a segment was found replaced. A reader that has enough of the
+// newest rows does not wait for an error after them.
+class ReplacementGuard final : public BatchSink {
+ public:
+  ReplacementGuard(const Archive& archive, BatchSink& next) : archive_(archive), next_(next) {}
+
+  Result<bool> consume(Batch batch) override {
+    if (archive_.replaced()) {
+      return model::outdated_snapshot(archive_.path());
+    }
+    return next_.consume(std::move(batch));
+  }
+
+ private:
+  const Archive& archive_;
+  BatchSink& next_;
+};
+
 void warn_if_removals_are_dropped(const Archive& archive, const ScanRequest& request,
                                   FindingSink& findings) {
   if (archive.directory() == nullptr || !archive.prefix().empty()) {
@@ -130,7 +148,9 @@ Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, Find
   const bool keeps_live_rows = request.face == Face::log && follower == nullptr &&
                                !archive_->replaced() &&
                                io::ability<UnpinnableFiles>(archive_->files()) == nullptr;
-  auto summary = request.face == Face::log ? scan_log(request, sink, findings, true)
+  ReplacementGuard guard(*archive_, sink);
+  BatchSink& log_sink = request.reverse && needs_same_rows ? guard : sink;
+  auto summary = request.face == Face::log ? scan_log(request, log_sink, findings, true)
                                            : scan_state(request, sink, findings);
   if (summary && (needs_same_rows || keeps_live_rows) && archive_->replaced()) {
     return model::outdated_snapshot(archive_->path());

@@ -97,7 +97,15 @@ class Recorder {
     bool is_marked = false;  // the host has said that it has sent all wanted events before it
   };
 
-  // Times are steady ones, except `opened_at_us`.
+  // How far the recording had come when it began to read from a host.
+  struct Reached {
+    std::optional<std::int64_t> time_us;
+    std::optional<std::uint64_t> seq;
+
+    bool precedes(const model::Gap& upstream_gap) const;
+  };
+
+  // Times are steady ones, except `opened_at_us` and that of `reached`.
   struct Connection {
     std::optional<std::uint64_t> cursor;
     std::int64_t opened_at_us = 0;  // by the server's clock if it states one
@@ -119,6 +127,8 @@ class Recorder {
     std::int64_t lag_checked_us = 0;
     std::optional<std::int64_t> lag_us;  // at that check
     DownloadSigns first_events;          // those that a replay by time might store
+    Reached reached;
+    std::vector<model::Gap> upstream_gaps;  // that the host has named, until it is `checked`
   };
 
   // Events that the current host cannot supply. The seqs are the host's.
@@ -154,6 +164,7 @@ class Recorder {
   Flow<> take_rows(StreamChunk& chunk);
   Flow<> take_first(const jss::Event& event);
   Flow<> take_notice(const StreamChunk::Other& other);
+  Result<void> trust_connection();
   Result<void> set_aside(const StreamChunk& chunk, bool is_replay);
   Flow<> take_silence();
   Flow<> vouch();
@@ -215,6 +226,10 @@ class Recorder {
   Flow<> cross(const Hole& hole);
   model::Gap gap_of(const Hole& hole) const;
   Result<void> record_gap(const Hole& hole);
+  Result<void> list_gap(const model::Gap& gap, bool is_unwitnessed);
+  Reached reached() const;
+  // Lists those of the host's gaps that its own source has left, and that follow `from`.
+  Result<void> inherit_gaps(std::span<const model::Gap> gaps, const Reached& from);
   Result<SourceArchive> list_source();
   std::unexpected<Turn> refuse(const std::string& why);
   // Ends the step because of a fault of the current host.

@@ -8,6 +8,7 @@
 #include "base/format.hpp"
 #include "base/json_writer.hpp"
 #include "base/reasons.hpp"
+#include "jss/payload/gap_notice.hpp"
 #include "record/recorder.hpp"
 
 namespace varve::serve {
@@ -80,6 +81,7 @@ Flow<> Recorder::backfill() {
     position_.advance_to(unwanted_seq());
   }
   VARVE_TRY(accept(history));
+  VARVE_TRY(inherit_gaps(source->gaps(), reached()));
   position_.begin_backfill(source->last_seq());
   while (position_.seq() && *position_.seq() < source->last_seq()) {
     const model::Stretch next = model::next_stretch(
@@ -457,14 +459,50 @@ Result<void> Recorder::record_gap(const Hole& hole) {
   if (std::exchange(last_gap_, gap) == gap) {
     return {};
   }
+  return list_gap(gap, hole.is_unwitnessed);
+}
+
+// A quiet time does not count, because a host is also silent while it lacks its source.
+Recorder::Reached Recorder::reached() const {
+  return {position_.has_rows() ? counters_.last_time_us.load() : position_.note().from_time_us,
+          position_.seq()};
+}
+
+bool Recorder::Reached::precedes(const model::Gap& upstream_gap) const {
+  if (time_us) {
+    return *time_us < jss::end_of_upstream_gap(upstream_gap);
+  }
+  return !upstream_gap.last || seq < upstream_gap.last;
+}
+
+// As a mirror does, it continues without --allow-gap, because it gets all that the host has.
+Result<void> Recorder::inherit_gaps(std::span<const model::Gap> gaps, const Reached& from) {
+  for (const model::Gap& named : gaps) {
+    if (!jss::is_upstream_gap(named) || !from.precedes(named)) {
+      continue;
+    }
+    // Its numbers are the host's.
+    const model::Gap gap{.since_us = named.since_us,
+                         .until_us = named.until_us,
+                         .cause = jss::k_upstream_gap_cause,
+                         .source = host().name};
+    VARVE_ASSIGN(const auto listed, archive_.gaps());
+    if (!std::ranges::contains(listed, gap.id(), &model::Gap::id)) {
+      VARVE_TRY(list_gap(gap, false));
+    }
+  }
+  return {};
+}
+
+Result<void> Recorder::list_gap(const model::Gap& gap, bool is_unwitnessed) {
   std::string remedy;
   if (options_.orders != nullptr) {
     remedy = "";  // the order for this gap reports what is left to do
   } else if (!options_.accounts) {
-    remedy = hole.is_unwitnessed
+    remedy = is_unwitnessed
                  ? "; " + unwitnessed_advice(options_, host().spares)
                  : "; `record --refetch gaps` repairs the records from a server that has them";
-  } else if (hole.is_unwitnessed) {
+  } else if (is_unwitnessed) {
     VARVE_TRY(history_.refetch_all());
     remedy = "; the accounts' servers are asked instead";
   } else {

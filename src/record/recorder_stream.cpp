@@ -83,6 +83,7 @@ Flow<> Recorder::stream() {
                                host().name, place));
   connection_.opened_us = connection_.active_us = connection_.lag_checked_us = world_.steady_us();
   connection_.checked = !connection_.cursor;
+  connection_.reached = reached();
   quiet_before_us_ = position_.note().quiet_until_us;
   if (!position_.has_rows()) {
     counters_.state = RecordState::live;
@@ -170,7 +171,7 @@ Flow<> Recorder::take_rows(StreamChunk& chunk) {
     const jss::Event event = jss::event_at(columns, row);
     if (!std::exchange(connection_.has_event, true)) {
       VARVE_TRY(take_first(event));
-      connection_.checked = true;
+      VARVE_TRY(trust_connection());
     }
     VARVE_TRY(watch_for_bootstrap(event));
     if (Flow<> offered = position_.offer(event); !offered) {
@@ -218,7 +219,19 @@ Flow<> Recorder::take_first(const jss::Event& event) {
   return continues ? Flow<>() : check_stream(first);
 }
 
+Result<void> Recorder::trust_connection() {
+  connection_.checked = true;
+  return inherit_gaps(std::exchange(connection_.upstream_gaps, {}), connection_.reached);
+}
+
 Flow<> Recorder::take_notice(const StreamChunk::Other& other) {
+  if (auto gap = upstream_gap_in(other)) {
+    connection_.upstream_gaps.push_back(*std::move(gap));
+    if (connection_.checked) {
+      VARVE_TRY(trust_connection());
+    }
+    return {};
+  }
   using Kind = StreamChunk::Other::Kind;
   switch (other.kind) {
     case Kind::info:
@@ -328,7 +341,7 @@ Flow<> Recorder::take_silence() {
           (!host().was_empty || position_.has_rows())) {
         VARVE_TRY(check_stream(std::nullopt));
       }
-      connection_.checked = true;
+      VARVE_TRY(trust_connection());
       return {};
     case SilenceRuling::replay:
       position_.trust_next_replay();

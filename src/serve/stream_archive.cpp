@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "jss/codec/footer.hpp"
+#include "jss/payload/gap_notice.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/write/seq_resumption.hpp"
@@ -98,6 +99,14 @@ Result<model::LogExtent> stream_extent(jss::Archive& archive) {
   VARVE_ASSIGN(model::LogExtent extent, jss::outer_extent(archive));
   jss::add_recorded_gaps(archive.gaps(), extent);
   return extent;
+}
+
+Json public_gap_json(model::Gap gap) {
+  if (!gap.source.empty()) {
+    gap.source = "upstream";
+    gap.cause = jss::k_upstream_gap_cause;
+  }
+  return gap.json_with_state();
 }
 
 Result<std::optional<io::FileIdentity>> StreamArchive::identity_of(const std::string& name) const {

@@ -27,6 +27,8 @@ using StreamSegments = std::shared_ptr<const jss::Archive>;
 std::span<const jss::Member> born_members(const jss::Archive& archive);
 // The start, the sealed segments and the recorded gaps of an archive.
 Result<model::LogExtent> stream_extent(jss::Archive& archive);
+// A recorded gap as clients get it. The address of its source is not public.
+Json public_gap_json(model::Gap gap);
 
 // A store as the streams see it. Thread-safe; all methods only read.
 class StreamArchive {

@@ -6,6 +6,7 @@
 
 #include "base/whole_number.hpp"
 #include "jss/payload/end_mark.hpp"
+#include "jss/payload/gap_notice.hpp"
 #include "serve/stream_options.hpp"
 
 namespace varve::serve {
@@ -105,6 +106,7 @@ std::expected<StreamRequest, StreamRefusal> parse_v2(const HttpRequest& request,
   }
   out.filter.rows = *std::move(filter);
   out.marks_end = request.header(jss::k_end_mark_header) != nullptr;
+  out.names_gaps = request.header(jss::k_gap_notice_header) != nullptr;
   if (const std::string* text = given(request, "maxMessageSizeBytes")) {
     const auto limit = base::whole_number<std::uint32_t>(*text);
     if (!limit) {

@@ -35,6 +35,7 @@ struct StreamRequest {
   std::optional<std::int64_t> cursor;  // 0 and up
   bool require_hello = false;          // v1: send nothing before an options_update came
   bool marks_end = false;              // v2: see jss/payload/end_mark.hpp
+  bool names_gaps = false;             // v2: see jss/payload/gap_notice.hpp
 };
 
 // Why there is no stream: told with status 400 before the upgrade.

@@ -6,6 +6,7 @@
 
 #include "jss/codec/block_builder.hpp"
 #include "jss/payload/end_mark.hpp"
+#include "jss/payload/gap_notice.hpp"
 #include "serve/stream_options.hpp"
 
 #include "model/cursor.hpp"
@@ -49,10 +50,13 @@ void StreamSession::run(WebSocket& socket) {
   ++counters_.open;
   listened_at_ = limits_.now();
   begin_pace();
-  bool going = greet() && find_start();
+  bool going = greet() && name_new_gaps() && find_start();
   begin_pace();  // until now the client may have been waited for, or the archive searched
   while (going && socket.open() && mark_end_if_due()) {
     StreamTail::News news = tail_.next(lineage_, next_seq_, limits_.wait);
+    if (!name_new_gaps()) {
+      break;
+    }
     switch (news.kind) {
       case StreamTail::News::Kind::block:
         going = serve_kept(*news.block);
@@ -119,8 +123,29 @@ bool StreamSession::mark_end_if_due() {
   if (next_seq_ < end_seq_ || !std::exchange(request_.marks_end, false)) {
     return true;
   }
-  maker_.wrap(stream_info_text(jss::k_end_mark_name, "all later events are live"), request_.form,
-              frame_);
+  return send_info(jss::k_end_mark_name, "all later events are live");
+}
+
+bool StreamSession::name_new_gaps() {
+  if (!request_.names_gaps) {
+    return true;
+  }
+  const StreamTail::View view = tail_.view();
+  if (view.lineage != lineage_ ||
+      std::exchange(searched_for_gaps_, view.segments) == view.segments) {
+    return true;
+  }
+  for (const model::Gap& gap : view.segments->gaps()) {
+    if (jss::is_upstream_gap(gap) && named_gaps_.insert(gap.id()).second &&
+        !send_info(jss::k_gap_notice_name, public_gap_json(gap).text())) {
+      return false;
+    }
+  }
+  return true;
+}
+
+bool StreamSession::send_info(std::string_view name, std::string_view message) {
+  maker_.wrap(stream_info_text(name, message), request_.form, frame_);
   return socket_->send(frame_.data, request_.form.dictionary >= 0).has_value();
 }
 

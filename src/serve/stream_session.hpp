@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "http/http.hpp"
@@ -59,12 +60,14 @@ class StreamSession {
   bool greet();
   bool find_start();
   bool mark_end_if_due();
+  bool name_new_gaps();
   bool listen(std::chrono::milliseconds wait);
   bool take_message(const WebSocket::Message& message);
   bool serve_kept(LiveBlock& block);
   bool serve_archive();
   bool serve_block(const jss::BlockColumns& columns);
   bool send(const StreamFrame& frame);
+  bool send_info(std::string_view name, std::string_view message);
   bool keeps_pace();
   void begin_pace();  // what it is measured from
 
@@ -87,6 +90,8 @@ class StreamSession {
   WebSocket* socket_ = nullptr;
   std::uint64_t next_seq_;                          // the least that is still to be sent
   const std::uint64_t end_seq_ = tail_.next_seq();  // the replay ends before it
+  StreamSegments searched_for_gaps_;                // the last listing
+  std::set<std::string> named_gaps_;                // their ids
   bool heard_hello_ = false;
   int attempts_ = 0;
   StreamLimits::Clock::time_point listened_at_;

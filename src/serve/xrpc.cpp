@@ -11,6 +11,7 @@
 #include "http/answers.hpp"
 #include "jss/codec/names.hpp"
 #include "serve/served_archive.hpp"
+#include "serve/stream_archive.hpp"
 
 namespace varve::serve {
 
@@ -69,13 +70,9 @@ Json segment_json(const jss::Member& segment, const jss::Header* before,
     out.set("varveUnverified", true);
   }
   Json gaps = Json::array();
-  for (model::Gap gap : losses.gaps) {
+  for (const model::Gap& gap : losses.gaps) {
     if (is_gap_of(gap, header, before)) {
-      if (!gap.source.empty()) {  // its address is not public
-        gap.source = "upstream";
-        gap.cause = "the server's own source lacked them";
-      }
-      gaps.push(gap.json_with_state());
+      gaps.push(public_gap_json(gap));
     }
   }
   if (!gaps.as_array()->empty()) {

@@ -446,6 +446,62 @@ class ServersGap(Recording):
             self.assertEqual([one["state"] for one in self.detail("gaps")], ["open"])
 
 
+class UpstreamGap(Recording):
+    """The server's own recorder has missed the time between the posts 100 and 500."""
+
+    TIMES = at(100)["witnessed_at"], at(500)["witnessed_at"]
+
+    def setUp(self) -> None:
+        super().setUp()
+        write(self.source, [post(50), post(100)])
+        self.url = self.serve(self.source).url
+
+    def miss(self, state: str = "open") -> None:
+        gap = {"since_us": self.TIMES[0], "until_us": self.TIMES[1], "state": state,
+               "cause": "too old", "source": "https://private.example.org"}
+        (self.directory / "gaps").write_text(json.dumps(gap) + "\n")
+        (self.directory / "gaps").replace(self.source / "varve-gaps.jsonl")
+
+    def gaps(self) -> list[tuple[int, int, str]]:
+        self.assertNotIn("private", json.dumps(self.detail("gaps")))
+        return [(gap["since_us"], gap["until_us"], gap["state"]) for gap in self.detail("gaps")]
+
+    def test_a_connected_recorder_lists_it_once(self) -> None:
+        self.record(self.url, "--from", 1, "--catch-up")
+        recorder = self.start("record", self.url, self.copy)
+        recorder.wait_for("connected")
+        self.miss()
+        write(self.source, [post(500)])
+        recorder.wait_for("own source lacked them")
+        self.assertEqual(recorder.stop(), 0)
+        self.assertEqual(self.record(self.url, "--catch-up")["gaps"], 0)
+        self.assertEqual(self.gaps(), [(*self.TIMES, "open")])
+
+    def test_only_a_recording_that_passes_it_lists_it(self) -> None:
+        self.miss()
+        write(self.source, [post(500), post(600)])
+        for is_sealed in False, True:
+            if is_sealed:
+                varve("seal", self.source)
+            for start, count in ("1", 1), *((f"{at(n)['witnessed_at']}us", int(n < 500))
+                                            for n in (300, 550)):
+                shutil.rmtree(self.copy, ignore_errors=True)
+                self.record(self.url, "--from", start, "--catch-up")
+                self.assertEqual(self.gaps(), [(*self.TIMES, "open")] * count, (is_sealed, start))
+
+    def test_it_stays_open_in_a_feed_until_the_server_has_refetched_it(self) -> None:
+        self.miss()
+        write(self.source, [post(500), post(600)])
+        path = self.directory / "app.db"
+        for gaps, posts in (1, 4), (0, 3):
+            varve("feed", self.url, "--table", "posts", "-o", path, "--from", 1, "--catch-up")
+            with contextlib.closing(sqlite3.connect(path)) as database:
+                counts = "select (select count(*) from varve_gaps), (select count(*) from posts)"
+                self.assertEqual(database.execute(counts).fetchone(), (gaps, posts))
+            write(self.source, [post(50, 700 - gaps, "delete")])
+            self.miss("refetched")
+
+
 @unittest.skipUnless(PROMTOOL, "promtool is absent; run scripts/packages promtool")
 class Alerts(RecordTest):
     def test_each_rule_of_the_manual_fires_when_it_should(self) -> None:

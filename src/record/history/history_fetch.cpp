@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/format.hpp"
+#include "jss/payload/gap_notice.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "model/continuity.hpp"
 #include "record/decisions.hpp"
@@ -26,6 +27,22 @@ std::unexpected<Error> with_key_remedy(Error error) {
 }
 
 }  // namespace
+
+HistoryFetch::HistoryFetch(RecordWorld& world, Subscriber& server, const RecordOptions& options,
+                           Terms terms)
+    : world_(world), server_(server), options_(options), terms_(std::move(terms)) {
+  server_.watch_gaps(std::bind_front(&HistoryFetch::note_upstream_gap, this));
+}
+
+// Every stream names all of them, so find_tip() brings those of the sealed segments too.
+void HistoryFetch::note_upstream_gap(const model::Gap& gap) {
+  const std::int64_t until_us = jss::end_of_upstream_gap(gap);
+  if (std::ranges::any_of(terms_.spans, [&](const TimeSpan& one) {
+        return one.since_us < until_us && gap.since_us <= one.until_us;
+      })) {
+    log_.lacks_before(until_us);
+  }
+}
 
 std::unexpected<Error> HistoryFetch::fault(const char* message) const {
   return fail(ErrorCode::io, "network", message, server_.address().server.archive_url());

@@ -55,8 +55,10 @@ class HistoryFetch {
   };
 
   // The references outlive the object.
-  HistoryFetch(RecordWorld& world, Subscriber& server, const RecordOptions& options, Terms terms)
-      : world_(world), server_(server), options_(options), terms_(std::move(terms)) {}
+  HistoryFetch(RecordWorld& world, Subscriber& server, const RecordOptions& options, Terms terms);
+  HistoryFetch(const HistoryFetch&) = delete;
+  HistoryFetch& operator=(const HistoryFetch&) = delete;
+  ~HistoryFetch() { server_.watch_gaps(nullptr); }
 
   // Fails if the server has witnessed no event before this time. It costs only a few probes.
   Result<void> check_reach(std::int64_t until_us);
@@ -78,6 +80,7 @@ class HistoryFetch {
     std::uint64_t skipped_seq = 0;      // the end of a bootstrap that is not read
   };
 
+  void note_upstream_gap(const model::Gap& gap);
   Result<Coverage> judge_gaps(Source& source);
   Error unwitnessed(std::int64_t since_us) const;
   std::unexpected<Error> fault(const char* message) const;

@@ -26,6 +26,8 @@ class SourceArchive {
   std::int64_t first_time_us() const { return extent_.segments.front().earliest_us; }
   // Its `first` is the lowest seq that the archive answers for; at most first_seq().
   const model::LogExtent& extent() const { return extent_; }
+  // Those that the server's list has, in or before a sealed segment.
+  std::vector<model::Gap> gaps() const { return listed_gaps(listed_); }
   // The number of the first segment that ends at or after `seq`.
   std::optional<std::uint64_t> segment_of(std::uint64_t seq) const;
   // The records after `seq` that have been removed from the archive's start by now, if any.

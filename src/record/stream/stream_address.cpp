@@ -115,7 +115,7 @@ WebSocketClient::Request StreamAddress::request(const jss::SnapshotRequest& filt
   if (dictionary_id != 0) {
     add(legacy ? "compress" : "zstdDictionary", {legacy ? "true" : std::to_string(dictionary_id)});
   }
-  return {std::move(target), legacy ? "" : "xrpc.v1.json", silence};
+  return {std::move(target), legacy ? "" : "xrpc.v1.json", silence, !legacy};
 }
 
 std::string StreamAddress::dictionary_target() const {

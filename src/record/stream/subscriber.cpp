@@ -9,6 +9,8 @@
 #include "base/reasons.hpp"
 #include "io/small_file.hpp"
 #include "jss/payload/end_mark.hpp"
+#include "jss/payload/gap_notice.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "model/cursor.hpp"
 
 namespace varve::serve {
@@ -32,6 +34,13 @@ bool is_end_mark(const StreamChunk::Other& message) {
 bool tells_of_gap(const StreamChunk::Other& message) {
   return message.kind == StreamChunk::Other::Kind::error &&
          (message.name == k_cursor_too_old || message.text.contains(model::k_hole_reason));
+}
+
+std::optional<model::Gap> upstream_gap_in(const StreamChunk::Other& message) {
+  if (message.kind != StreamChunk::Other::Kind::info || message.name != jss::k_gap_notice_name) {
+    return std::nullopt;
+  }
+  return jss::parse_gap(message.text);
 }
 
 std::uint64_t time_cursor(std::int64_t time_us) {
@@ -248,6 +257,11 @@ Result<bool> Subscriber::visit(MessageStream& stream, std::int64_t wait_us, cons
                                AtGap at_gap) const {
   std::int64_t active_us = world_.steady_us();
   Turn end = read(stream, [&](StreamChunk& chunk) -> Flow<> {
+    for (const StreamChunk::Other& other : chunk.others) {
+      if (const auto gap = upstream_gap_in(other); gap && gap_watcher_) {
+        gap_watcher_(*gap);
+      }
+    }
     const jss::BlockColumns columns = chunk.rows.columns();
     for (std::uint32_t row = 0; row < columns.rows; ++row) {
       if (!visitor(jss::event_at(columns, row))) {

@@ -7,7 +7,9 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <utility>
 
+#include "model/log_extent.hpp"
 #include "record/record_states.hpp"
 #include "record/stream/chunk_decoder.hpp"
 #include "record/stream/feed_filter.hpp"
@@ -18,6 +20,9 @@ namespace varve::serve {
 
 // Whether the server ends its stream with this message because it lacks the next events.
 bool tells_of_gap(const StreamChunk::Other& message);
+
+// The gap, if the message is a notice of jss/payload/gap_notice.hpp.
+std::optional<model::Gap> upstream_gap_in(const StreamChunk::Other& message);
 
 // How long a probe waits for an event that the host should have at hand.
 inline constexpr std::int64_t k_anchor_wait_us = 2'000'000;
@@ -79,6 +84,10 @@ class Subscriber {
   // True once `visitor` returns false; false once no event has come for `wait_us`.
   Result<bool> visit(MessageStream& stream, std::int64_t wait_us, const Visitor& visitor,
                      AtGap at_gap) const;
+  // `watcher` gets each upstream gap that the server names during a visit or a probe.
+  void watch_gaps(std::function<void(const model::Gap&)> watcher) {
+    gap_watcher_ = std::move(watcher);
+  }
 
  private:
   Result<bool> probe(const WebSocketClient::Request& request, std::int64_t wait_us,
@@ -95,6 +104,7 @@ class Subscriber {
   std::unique_ptr<const FrameDictionary> dictionary_;
   bool wants_dictionary_;  // from the server, before the next connection
   bool has_connected_ = false;
+  std::function<void(const model::Gap&)> gap_watcher_;  // may be empty
 };
 
 }  // namespace varve::serve

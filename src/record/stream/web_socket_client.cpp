@@ -17,6 +17,7 @@
 #include "base/time_text.hpp"
 #include "base/whole_number.hpp"
 #include "jss/payload/end_mark.hpp"
+#include "jss/payload/gap_notice.hpp"
 
 namespace varve::serve {
 
@@ -153,6 +154,9 @@ std::string upgrade_request(const RemoteAddress& address, const WebSocketClient:
       request.target, address.authority(), key);
   if (!request.subprotocol.empty()) {
     text += "Sec-WebSocket-Protocol: " + request.subprotocol + "\r\n";
+  }
+  if (request.asks_for_gaps) {
+    text += base::format("{}: 1\r\n", jss::k_gap_notice_header);
   }
   if (request.asks_for_end_mark) {
     text += base::format("{}: 1\r\n", jss::k_end_mark_header);

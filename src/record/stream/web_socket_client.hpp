@@ -56,6 +56,7 @@ class WebSocketClient final : public MessageStream {
     std::string target;       // path and query, encoded
     std::string subprotocol;  // offered unless it is empty
     std::chrono::milliseconds silence{30'000};
+    bool asks_for_gaps = false;      // see jss/payload/gap_notice.hpp
     bool asks_for_end_mark = false;  // see jss/payload/end_mark.hpp
   };
 

@@ -7,12 +7,16 @@
 #include <utility>
 
 #include "model/growing_view.hpp"
+#include "model/label_set.hpp"
 #include "model/snapshot.hpp"
 #include "varve/store.hpp"
 
 namespace varve::model {
 
-class ForwardingView : public StoreView, public SnapshotView, public GrowingView {
+class ForwardingView : public StoreView,
+                       public SnapshotView,
+                       public GrowingView,
+                       public LabeledView {
  public:
   explicit ForwardingView(std::unique_ptr<StoreView> inner) : inner_(std::move(inner)) {}
 
@@ -66,6 +70,7 @@ class ForwardingView : public StoreView, public SnapshotView, public GrowingView
   }
   bool can_grow() const override { return model::can_grow(*inner_); }
   ViewGrowth grow() override { return model::grow(*inner_); }
+  Result<std::shared_ptr<const LabelSet>> labels() override { return labels_of(*inner_); }
 
  protected:
   StoreView& inner() const { return *inner_; }

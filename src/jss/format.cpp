@@ -61,7 +61,7 @@ constexpr OptionSpec k_options[] = {
     {"active-only", "", "", "state", {}},  // it has become the default there
     {"include-hidden",
      "",
-     "live tables also have the records of accounts that are deactivated, suspended or taken down",
+     "live tables also have the records that a label or the status of their account hides",
      "state export sql",
      {}},
     {"allow-gap", "", "answer although an open gap may hold records that matter", "state sql", {}},

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The table varve_labels of `varve feed`, against a mock labeler. labeler/run has a real one."""
 
+import json
 import os
 import re
 import shutil
 import signal
+import subprocess
 import unittest
 import unittest.mock
 import urllib.request
@@ -12,7 +14,7 @@ import urllib.request
 from evolving import TEXT, OnPostgres
 from mock_labeler import SUBSCRIBE, message, stamp
 from moderated import LABELER, POST, AnyLabeler, Moderated
-from recording import varve, wait_until
+from recording import VARVE, varve, wait_until
 
 BLUESKY = "did:plc:ar7c4by46qjdydhdevvrndac"
 NOTE = "org.example.note"
@@ -289,6 +291,93 @@ class Sqlite(AnyDatabase, Moderated):
         self.assertEqual(self.shown(), ["a"])
         self.feed(*self.members(self.ada, self.bob), "--accept-gaps")
         self.assertEqual(self.shown(), ["a", "b"])
+
+
+class ArchiveReaders(Moderated):
+    """Labels hide one of Ada's posts, and all of Bob's."""
+
+    ALL = ["banned", "bobs", "root", "shown"]
+
+    def setUp(self):
+        super().setUp()
+        self.labeler = self.add_labeler()
+        self.feed("--labeler", LABELER)
+        self.root = self.post(self.ada, "root")
+        reply = {"reply": {"root": {"uri": self.root}, "parent": {"uri": self.root}}}
+        for account, key in (self.ada, "shown"), (self.ada, "banned"), (self.bob, "bobs"):
+            account.put(POST, key, {"text": key} | reply)
+        self.banned = f"at://{self.ada.did}/{POST}/banned"
+        self.feed()
+
+    def label(self, **how):
+        for subject in self.banned, self.bob.did:
+            self.labeler.label(subject, **how)
+        self.feed()
+
+    def keys(self, *words):
+        rows = map(json.loads, varve(words[0], self.archive, *words[1:]).stdout.splitlines())
+        return sorted(row.get("rkey") or row["uri"].split("/")[-1] for row in rows)
+
+    def test_every_reader_of_live_records_omits_them(self):
+        self.label()
+        query = "sql", "--json", "select uri from posts"
+        for words in [
+            query,
+            (*query, "--partial"),
+            ("sql", "--json", query[2] + " order by seq limit 10"),
+            ("sql", "--json", query[2] + " order by seq desc limit 10"),
+            ("export", "--table", "posts", "--to", "jsonl"),
+            ("state",),
+            ("state", "--unordered"),
+        ]:
+            with self.subTest(words):
+                self.assertEqual(self.keys(*words), ["root", "shown"])
+                self.assertEqual(self.keys(*words, "--include-hidden"), self.ALL)
+        varve("seal", self.archive)
+        varve("index", self.archive)
+        for condition, keys in ((f"uri = '{self.banned}'", []),
+                                (f"reply_root_uri = '{self.root}'", ["shown"])):
+            self.assertEqual(self.keys("sql", "--json", f"{query[2]} where {condition}"), keys)
+        log = "export", "--table", "posts_log", "--to", "jsonl"
+        self.assertEqual(self.keys(*log), self.ALL)
+        self.assertEqual(self.keys(*log, "--active-only"), ["root", "shown"])
+        record = json.loads(varve("get", self.archive, self.banned).stdout)
+        self.assertEqual((record["current"], record["hidden"]), (None, True))
+        self.label(neg=True)
+        self.assertEqual(self.keys(*query), self.ALL)
+
+    def test_damaged_labels_show_no_banned_record(self):
+        self.label()
+        copy = self.archive / "varve-labels.jsonl"
+        copy.write_bytes(copy.read_bytes().replace(b"banned", b"bAnned"))
+        for words in ("state",), ("sql", "select uri from posts"):
+            run = varve(words[0], self.archive, *words[1:], code=2)
+            self.assertIn("the copy of the labels is damaged", run.stderr)
+            self.assertNotIn("banned", run.stdout)
+        self.assertEqual(len(self.keys("state", "--include-hidden")), 4)
+        self.feed()
+        self.assertEqual(self.keys("state"), ["root", "shown"])
+
+    def test_a_dataset_follows_labels_and_negations(self):
+        def export(name, *options):
+            lake = self.directory / name
+            varve("export", self.archive, *options, "-o", lake)
+            return self.keys("sql", "--json", "--engine", "duckdb", "--allow-read", lake,
+                             f"select * from read_parquet('{lake}/*/*.parquet')")
+
+        probe = subprocess.run([VARVE, "sql", "--engine", "duckdb", self.archive, "select 1"],
+                               capture_output=True, text=True, check=False)
+        if "VARVE_DUCKDB" in probe.stderr:
+            self.skipTest("DuckDB's library is absent")
+        posts = "--table", "posts", "--partition-by", "day"
+        state = "--face", "state", "--partition-by", "collection"
+        self.assertEqual(export("old", *posts), self.ALL)
+        self.label()
+        for words in ("old", *posts), ("new", *posts), ("state", *state):
+            self.assertEqual(export(*words), ["root", "shown"])
+        self.label(neg=True)
+        for words in ("old", *posts), ("new", *posts), ("state", *state):
+            self.assertEqual(export(*words), self.ALL)
 
 
 class Postgres(OnPostgres, AnyDatabase, Moderated):

@@ -11,6 +11,7 @@ row of kind HIDDEN or SHOWN.
 """
 
 import dataclasses
+import os
 from collections.abc import Iterator
 from typing import Any
 
@@ -26,6 +27,7 @@ ACCOUNT_ENDS = ["sync", "account"]  # account rows that are not deletions are dr
 HIDDEN, SHOWN = "hidden", "shown"
 _PATH_FILTERS = {"did", "collection", "partition"}  # they keep or drop a record's whole history
 _FOLD_OPTIONS = {"unordered", "scratch-dir", "allow-gap", "active-only", "include-hidden"}
+_LABELS = b"varve-labels.jsonl"
 # Each part verifies its segment's footer, so a part is at least this many times as large.
 _FOOTERS_PER_PART = 12
 
@@ -166,7 +168,11 @@ class Fold:
             and not (request.partial or request.reverse or scan._arguments.empty_filters)
             and set(request.filters) <= _PATH_FILTERS | _FOLD_OPTIONS
         )
-        return Fold(scan) if foldable else None
+        fold = Fold(scan) if foldable else None
+        # A part is one segment, and does not see the labels that a feed keeps in its archive.
+        if fold and fold.active_only and os.path.exists(os.path.join(scan._source.path, _LABELS)):
+            return None
+        return fold
 
     def schema(self) -> pyarrow.Schema:
         """Of the changes."""

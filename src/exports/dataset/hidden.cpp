@@ -119,6 +119,10 @@ Result<void> HiddenRows::write_accounts() {
 }
 
 Result<void> HiddenRows::open(const std::string& id, ScanRequest request) {
+  VARVE_ASSIGN(labels_, model::labels_of(job_.view));
+  if (labels_ && labels_->fault) {
+    return std::unexpected(to_error(*labels_->fault));  // hidden rows would return
+  }
   path_ = path_of(job_, id);
   // A rebuild starts from the old dataset's list, since a takedown may have expired from the store.
   std::string known = id_of(output::read_dataset_summary(job_.files, job_.options.output));
@@ -135,6 +139,7 @@ Result<void> HiddenRows::open(const std::string& id, ScanRequest request) {
   job_.report.hidden_dir = path_of(job_, "");
   VARVE_TRY(directory_.set_note(std::string(k_hidden_note) + id, true));
   const bool has_rows = directory_.state().commits != 0;
+  must_move_ = labels_ && has_rows;
   if (!has_rows) {  // such a dataset may have had other filters
     seq_ = 0;
   }
@@ -166,7 +171,12 @@ bool HiddenRows::hides(const Batch& batch, std::size_t row) const {
     return at < 0 ? std::string_view("create")
                   : batch.columns[static_cast<std::size_t>(at)].bytes(row);
   };
-  return accounts_.contains(text("did")) &&
+  const auto is_labeled = [&] {
+    return batch.schema->find("uri") >= 0
+               ? labels_->hides(text("uri"))
+               : labels_->hides(text("did"), text("collection"), text("rkey"));
+  };
+  return (accounts_.contains(text("did")) || (labels_ && is_labeled())) &&
          base::lists_word("create update create_resync", text("kind"));
 }
 
@@ -176,8 +186,8 @@ Result<void> HiddenRows::move_rows(output::DuckdbDatabase& database,
   std::vector<std::uint64_t> seqs;
   const auto moves = [&](std::string_view uri, std::uint64_t seq, bool is_delete) {
     const bool is_version = !is_delete && !uri.ends_with('/');
-    const bool is_misplaced =
-        accounts_.contains(did_in_uri(uri)) ? is_version && !from.hidden : from.hidden;
+    const bool is_hidden = accounts_.contains(did_in_uri(uri)) || (labels_ && labels_->hides(uri));
+    const bool is_misplaced = is_hidden ? is_version && !from.hidden : from.hidden;
     if (is_misplaced) {
       seqs.push_back(seq);
     }

@@ -10,11 +10,14 @@
 //
 // A row moves by being added to one file and then dropped from the other. `accounts` is written
 // last, so an interrupted run meets the same statuses again and completes the moves.
+//
+// The rows that labels hide wait there too. Labels have no seqs, so each run checks all rows.
 #pragma once
 
 #include "exports/dataset/part.hpp"
 #include "exports/export_target.hpp"
 #include "model/hidden_accounts.hpp"
+#include "model/label_set.hpp"
 
 namespace varve::exports {
 
@@ -36,7 +39,7 @@ class HiddenRows {
 
   // Joins the directory to the dataset, and reads the statuses since the last run.
   Result<void> open(const std::string& id, ScanRequest request);
-  // Whether a new row is hidden. The batch has `did`, and `kind` if its schema does.
+  // Whether a new row is hidden. The batch has `did`, uri_columns(), and `kind` if its schema does.
   bool hides(const Batch& batch, std::size_t row) const;
   // Moves the rows of earlier runs whose account was hidden or has returned.
   Result<void> settle(const output::DatasetLayout& layout);
@@ -51,6 +54,7 @@ class HiddenRows {
   output::DatasetDirectory& directory_;
   std::string path_;
   model::HiddenSet accounts_;
+  std::shared_ptr<const model::LabelSet> labels_;  // may be null
   std::uint64_t seq_ = 0;
   bool must_move_ = false;
   bool is_complete_ = true;  // no status was lost to damage

@@ -257,7 +257,8 @@ Result<GetResult> View::get(const std::string& key, const RenderOptions& options
     VARVE_TRY(hidden.read(*this, request));
     hidden.report(findings, summary);
   }
-  const bool is_hidden = hidden.contains(path->did);
+  const bool is_hidden =
+      hidden.hides({.did = path->did, .collection = path->collection, .rkey = path->rkey});
   const bool is_current = sink.lives && !is_hidden;
   result.raw = is_current ? last.payload : std::string();
   result.document.set("uri", key);

@@ -288,6 +288,8 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   const bool hides = hides_accounts(request);
   if (hides && request.limit != 0 && log.predicate.seq_first > 1U) {
     VARVE_TRY(hidden.read(*this, request, 0, *log.predicate.seq_first - 1));
+  } else if (hides && request.limit != 0) {
+    VARVE_TRY(hidden.read_labels(*this));
   }
   const auto fold = [&](BatchSink& rows, FindingSink& to) -> Result<void> {
     OrderedFold folder(*archive_, rows, hides ? &hidden : nullptr, request.partial ? &to : nullptr);
@@ -323,7 +325,7 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
         return changed_between_scans(*archive_);
       }
       VARVE_TRY(records.for_each([&](const FoldRow& row) {
-        if (!hidden.contains(row.did())) {
+        if (!hidden.hides(row.fields())) {
           marks.mark(base::u64le(row.fields().payload.data()));
         }
       }));

@@ -3,8 +3,10 @@
 
 #include <utility>
 
+#include "io/ability.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/render.hpp"
+#include "jss/read/label_note.hpp"
 #include "jss/state/state.hpp"
 
 namespace varve::jss {
@@ -39,6 +41,11 @@ Result<void> View::share(model::Snapshot& snapshot) {
     borrowed_ = true;
   }
   return {};
+}
+
+Result<std::shared_ptr<const model::LabelSet>> View::labels() {
+  const bool is_local = io::ability<UnpinnableFiles>(archive_->files()) == nullptr;
+  return is_local && archive_->is_directory() ? read_label_set(*archive_->directory()) : nullptr;
 }
 
 const Schema& View::schema(Face face) const {

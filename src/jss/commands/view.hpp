@@ -8,6 +8,7 @@
 #include "jss/format.hpp"
 #include "jss/read/archive.hpp"
 #include "jss/state/active_accounts.hpp"
+#include "model/label_set.hpp"
 #include "varve/store.hpp"
 
 namespace varve::jss {
@@ -17,6 +18,7 @@ class Fold;
 class View final : public StoreView,
                    public model::SnapshotView,
                    public model::GrowingView,
+                   public model::LabeledView,
                    public IndexedView {
  public:
   View(std::unique_ptr<Archive> archive, OpenOptions options);
@@ -39,6 +41,7 @@ class View final : public StoreView,
   Result<void> share(model::Snapshot& snapshot) override;
   bool can_grow() const override { return archive_->can_grow(); }
   model::ViewGrowth grow() override { return archive_->grow(); }
+  Result<std::shared_ptr<const model::LabelSet>> labels() override;
 
   const Archive& archive() const { return *archive_; }
   Archive& indexed_archive() override { return *archive_; }

@@ -6,8 +6,11 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/mutex.hpp"
+#include "io/per_process.hpp"
 #include "jss/read/note_file.hpp"
 #include "jss/read/note_json.hpp"
+#include "model/make_finding.hpp"
 #include "varve/json.hpp"
 
 namespace varve::jss {
@@ -57,6 +60,28 @@ Result<bool> visit_label_lines(const io::File& file,
   }
 }
 
+struct LastLabelSet {
+  base::Mutex mutex;
+  io::FileIdentity file VARVE_GUARDED_BY(mutex);
+  std::shared_ptr<const model::LabelSet> labels VARVE_GUARDED_BY(mutex);
+};
+
+std::optional<Finding> fault_of_labels(const LabelNote& note) {
+  if (note.is_newer) {
+    return model::error_finding("labels", std::string(k_label_note_name),
+                                "a later release of Varve has written these labels; use that "
+                                "release, or pass --include-hidden",
+                                Verdict::unknown);
+  }
+  if (note.is_damaged) {
+    return model::error_finding(
+        "labels", std::string(k_label_note_name),
+        "the copy of the labels is damaged; start the feed, which writes it "
+        "again, or pass --include-hidden");
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 Result<LabelNote> read_label_note(const io::Directory& directory,
@@ -93,6 +118,37 @@ Result<LabelNote> read_label_note(const io::Directory& directory,
   VARVE_ASSIGN(const bool is_complete, visit_label_lines(**file, take));
   note.is_damaged = !note.is_newer && (note.is_damaged || !has_ended || !is_complete);
   return note;
+}
+
+Result<std::shared_ptr<const model::LabelSet>> read_label_set(const io::Directory& directory) {
+  const auto file = directory.identity_of(k_label_note_name);
+  if (!file && file.error().system_errno == ENOENT) {
+    return nullptr;
+  }
+  if (!file) {
+    return std::unexpected(file.error());
+  }
+  static const io::PerProcess<LastLabelSet> cache;
+  LastLabelSet& last = cache.get();
+  const base::MutexLock lock(last.mutex);
+  if (last.labels && last.file.same_object(*file) && last.file.size_bytes == file->size_bytes &&
+      last.file.changed_ns == file->changed_ns) {
+    return last.labels;
+  }
+  const auto labels = std::make_shared<model::LabelSet>();
+  const auto add = [&](const LabelNoteRows& rows) -> Result<void> {
+    for (const std::vector<std::string>& row : rows) {
+      if (!row.empty()) {
+        labels->add(row.front());
+      }
+    }
+    return {};
+  };
+  VARVE_ASSIGN(const LabelNote note, read_label_note(directory, add));
+  labels->sort();
+  labels->fault = fault_of_labels(note);
+  last.file = *file;
+  return last.labels = labels;
 }
 
 Result<void> write_label_note(io::Directory& directory,

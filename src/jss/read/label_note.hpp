@@ -3,16 +3,18 @@
 // Each line is a note with a checksum (note_json.hpp), and has its own number:
 //
 //   {"schema":"varve.labels/1","line":0,"state":[[NAME,VALUE],...],...}
-//   {"schema":"varve.labels/1","line":1,"rows":[[TEXT,...],...],...}
+//   {"schema":"varve.labels/1","line":1,"rows":[[SUBJECT,TEXT,...],...],...}
 //   {"schema":"varve.labels/1","line":2,"end":[],...}
 #pragma once
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "model/label_set.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::jss {
@@ -31,6 +33,10 @@ struct LabelNote {
 Result<LabelNote> read_label_note(
     const io::Directory& directory,
     const std::function<Result<void>(const LabelNoteRows&)>& visit = nullptr);
+
+// The subjects of the rows; null if there is no file. A statement can have many scans, so the
+// process keeps the last result for as long as its file is unchanged. Thread-safe.
+Result<std::shared_ptr<const model::LabelSet>> read_label_set(const io::Directory& directory);
 
 // As write_note_file(). `next_rows` ends with none.
 Result<void> write_label_note(io::Directory& directory,

@@ -120,8 +120,17 @@ Result<void> HiddenAccounts::read_skipped(StoreView& view, const ScanRequest& re
   return {};
 }
 
+Result<void> HiddenAccounts::read_labels(StoreView& view) {
+  VARVE_ASSIGN(labels_, model::labels_of(view));
+  if (labels_ && !damage_) {
+    damage_ = labels_->fault;
+  }
+  return {};
+}
+
 Result<void> HiddenAccounts::read(StoreView& view, const ScanRequest& request,
                                   std::uint64_t first_seq, std::uint64_t last_seq) {
+  VARVE_TRY(read_labels(view));
   Archive* const archive = indexable_archive(view);
   const auto accounts = std::ranges::count(request.predicate.terms, "did", &FilterTerm::name);
   if (archive == nullptr || archive->overlap() ||
@@ -226,7 +235,9 @@ Result<ScanSummary> scan_active_log(StoreView& view, const ScanRequest& request,
   BatchConversion conversion(
       [&](const Batch& batch, std::size_t row) {
         return !is_materialization(batch.columns[k_log_kind].value<std::uint8_t>(row)) ||
-               !hidden.contains(batch.columns[k_log_did].bytes(row));
+               !hidden.hides({.did = batch.columns[k_log_did].bytes(row),
+                              .collection = batch.columns[k_log_collection].bytes(row),
+                              .rkey = batch.columns[k_log_rkey].bytes(row)});
       },
       [&](const Batch& batch, std::span<const std::uint32_t> rows) {
         Batch out{batch.schema, batch.rows, batch.columns, batch.owner, {}};
@@ -251,7 +262,7 @@ Result<ScanSummary> scan_active_log(StoreView& view, const ScanRequest& request,
   log.limit = request.limit == 0 ? 0 : ScanRequest().limit;
   log.mapper = &conversion;
   if (!log.columns.empty()) {
-    log.columns.insert(log.columns.end(), {"seq", "kind", "did"});
+    log.columns.insert(log.columns.end(), {"seq", "kind", "did", "collection", "rkey"});
   }
   VARVE_ASSIGN(const ScanSummary read, view.scan(log, conversion, distinct));
   summary.verdict = worse(summary.verdict, read.verdict);

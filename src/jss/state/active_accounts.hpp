@@ -7,12 +7,17 @@
 // 1. A fold collects those that its own pass meets.
 // 2. A segment's side index lists the last one of each account (index/status_list.hpp).
 // 3. Otherwise the blocks with account rows are read: those of a few accounts, or nearly all.
+//
+// The labels that a feed keeps in its archive hide further accounts, and single records.
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 
 #include "jss/index/status_list.hpp"
+#include "jss/state/fold_row.hpp"
+#include "model/label_set.hpp"
 #include "model/table_options.hpp"
 #include "varve/store.hpp"
 
@@ -30,7 +35,7 @@ class IndexedView {
 // Whether a scan omits the records of hidden accounts. A state does by default, and a log does not.
 bool hides_accounts(const ScanRequest& request);
 
-// Statuses must be added in the order of the log. contains() may be called from several threads.
+// Statuses must be added in the order of the log. hides() may be called from several threads.
 class HiddenAccounts {
  public:
   // Adds the statuses in a range of seqs, and perhaps later ones. Of the request, only the filters
@@ -41,8 +46,14 @@ class HiddenAccounts {
   void collect(const Batch& log);
   // Adds those whose payloads the pass has not read (read/early_stop.hpp).
   Result<void> read_skipped(StoreView& view, const ScanRequest& request);
+  // Adds the labels, which read() does too.
+  Result<void> read_labels(StoreView& view);
 
   bool contains(std::string_view did) const { return statuses_.hides(did); }
+  bool hides(const FoldFields& record) const {
+    return contains(record.did) ||
+           (labels_ && labels_->hides(record.did, record.collection, record.rkey));
+  }
   // Reports damage that may have held a status, unless the caller's scan met damage itself. Also
   // warns if reading the statuses was slow.
   void report(FindingSink& findings, ScanSummary& summary) const;
@@ -60,6 +71,7 @@ class HiddenAccounts {
                             SeqRange range);
 
   LastStatuses statuses_;
+  std::shared_ptr<const model::LabelSet> labels_;  // may be null
   std::optional<SeqRange> skipped_;
   std::optional<Finding> damage_;
   std::optional<Finding> slowness_;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.hpp"
 #include "base/bytes.hpp"
 #include "engine/function_sink.hpp"
 #include "model/column_types.hpp"
@@ -105,6 +106,12 @@ ScanRequest fold_request(const ScanRequest& request) {
   log.threads = request.threads;
   log.max_memory_bytes = request.max_memory_bytes;
   return log;
+}
+
+std::string_view table_collection(const ScanRequest& versions) {
+  const auto term = std::ranges::find(versions.predicate.terms, "collection", &FilterTerm::name);
+  VARVE_ASSERT(term != versions.predicate.terms.end());
+  return term->value;
 }
 
 Result<void> skip_to_time(StoreView& view, std::optional<std::int64_t> since_us, ScanRequest& log) {

@@ -54,6 +54,9 @@ Result<ScanSummary> scan_batches(StoreView& view, const ScanRequest& request, Fi
 // the rows begin with the range of seqs. The caller applies all other conditions.
 ScanRequest fold_request(const ScanRequest& request);
 
+// The one collection that a request for a table's versions names. A view into the request.
+std::string_view table_collection(const ScanRequest& versions);
+
 // Advances the start of `log` to its first row at or after `since_us`. Times need not ascend, so
 // every later row remains. The archive's segments must not overlap.
 Result<void> skip_to_time(StoreView& view, std::optional<std::int64_t> since_us, ScanRequest& log);

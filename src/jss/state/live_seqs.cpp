@@ -12,11 +12,12 @@ constexpr std::uint64_t k_seq_page_overhead_bytes = 80;
 
 }  // namespace
 
-Result<LiveSeqs> LiveSeqs::of(LiveRecords& records, const HiddenAccounts& hidden,
+Result<LiveSeqs> LiveSeqs::of(LiveRecords& records,
+                              const std::function<bool(const FoldFields&)>& is_hidden,
                               std::uint64_t max_bytes) {
   LiveSeqs live;
   VARVE_TRY(records.for_each([&](const FoldRow& row) {
-    if (live.memory_bytes() <= max_bytes && !hidden.contains(row.did())) {
+    if (live.memory_bytes() <= max_bytes && !is_hidden(row.fields())) {
       const std::uint64_t seq = row.seq();
       ++live.count_;
       live.pages_[seq >> k_seq_page_bits].push_back(static_cast<std::uint16_t>(seq));

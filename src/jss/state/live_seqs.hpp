@@ -3,10 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <unordered_map>
 #include <vector>
 
-#include "jss/state/active_accounts.hpp"
 #include "jss/state/live_records.hpp"
 
 namespace varve::jss {
@@ -15,7 +15,8 @@ namespace varve::jss {
 class LiveSeqs {
  public:
   // Ends the input of `records`. ErrorCode::limit if the set needs more than `max_bytes`.
-  static Result<LiveSeqs> of(LiveRecords& records, const HiddenAccounts& hidden,
+  static Result<LiveSeqs> of(LiveRecords& records,
+                             const std::function<bool(const FoldFields&)>& is_hidden,
                              std::uint64_t max_bytes);
 
   bool contains(std::uint64_t seq) const;

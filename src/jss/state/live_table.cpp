@@ -176,7 +176,7 @@ class LiveTableScan final : private FindingSink {
         for (const std::size_t row : newest_first) {
           const auto key = fold_key_of(batch, row);
           if (key && sought.add(batch, row, key->role) && fold.add(batch, row, *key) &&
-              is_selected(query, batch, row) && !hidden.contains(key->did)) {
+              is_selected(query, batch, row) && !hidden.hides(*key)) {
             rows.push_back(static_cast<std::uint32_t>(row));
             held_bytes += rest.reverse ? 0 : key->bytes() + c[k_log_payload].bytes(row).size();
           }

@@ -197,12 +197,11 @@ ScanRequest ReferringRecords::second_request() const {
   if (is_complete_ && sealed_block_count_ != 0 && 2 * read_block_count_ > sealed_block_count_) {
     return log;
   }
-  const auto collection = std::ranges::find(log.predicate.terms, "collection", &FilterTerm::name);
-  VARVE_ASSERT(collection != log.predicate.terms.end());
+  const std::string_view collection = table_collection(versions_);
   std::string uri;
   for (const auto& [did, account] : accounts_) {
     for (const auto& [rkey, seq] : account.newest_seqs) {
-      model::want_uri(log, record_uri(did, collection->value, rkey, uri));
+      model::want_uri(log, record_uri(did, collection, rkey, uri));
     }
   }
   if (std::ranges::all_of(accounts_, [](const auto& account) { return is_did(account.first); })) {
@@ -231,8 +230,13 @@ Result<ScanSummary> ReferringRecords::check(FindingSink& findings) {
     HiddenAccounts hidden;
     VARVE_TRY(hidden.read(archive_, log));
     hidden.report(watch, read);
+    const std::string_view collection = table_collection(versions_);
     for (auto& [did, account] : accounts_) {
-      account.last_end_seq = hidden.contains(did) ? UINT64_MAX : account.last_end_seq;
+      for (auto& [rkey, newest_seq] : account.newest_seqs) {
+        if (hidden.hides({.did = did, .collection = collection, .rkey = rkey})) {
+          newest_seq = UINT64_MAX;  // as if it had been replaced
+        }
+      }
     }
   }
   if (watch.refusal() && !versions_.partial) {

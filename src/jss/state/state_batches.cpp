@@ -159,7 +159,7 @@ class SortedDelivery {
       job.done = std::unexpected(std::move(merged).error());
     } else {
       std::erase_if(job.range->rows, [&](const FoldRow& row) {
-        return row.role() != FoldRole::record || hidden_.contains(row.did()) ||
+        return row.role() != FoldRole::record || hidden_.hides(row.fields()) ||
                (after_ && compare_keys(row, after_->row()) <= 0);
       });
     }

@@ -2,6 +2,7 @@
 #include "jss/state/table_fold.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -24,6 +25,7 @@ constexpr double k_prediction_error = 1.25;
 TableFold::TableFold(const ScanRequest& versions, const TableRowMaker& maker,
                      const WantedRecords& wanted, KeptRows& kept)
     : versions_(versions),
+      collection_(table_collection(versions)),
       wanted_(wanted),
       kept_(kept),
       keeping_(keeping_request_, kept, no_findings_, keeping_summary_),
@@ -178,14 +180,19 @@ Result<void> TableFold::end_sort(StoreView& archive) {
       return std::unexpected(*watch.refusal());
     }
   }
-  VARVE_ASSIGN(live_, LiveSeqs::of(*sort_, hidden_, versions_.max_memory_bytes));
+  VARVE_ASSIGN(live_, LiveSeqs::of(*sort_, std::bind_front(&TableFold::is_hidden, this),
+                                   versions_.max_memory_bytes));
   sort_.reset();
   return {};
 }
 
+bool TableFold::is_hidden(FoldFields version) const {
+  version.collection = collection_;
+  return hidden_.hides(version);
+}
+
 bool TableFold::is_live(const FoldFields& version) const {
-  return live_ ? live_->contains(version.seq)
-               : !seen_->is_ended(version) && !hidden_.contains(version.did);
+  return live_ ? live_->contains(version.seq) : !seen_->is_ended(version) && !is_hidden(version);
 }
 
 TableFold::SeqRange TableFold::live_range() const {

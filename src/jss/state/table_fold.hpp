@@ -59,6 +59,7 @@ class TableFold final : public KeyMapper, public BatchSink {
 
  private:
   std::optional<FoldFields> key_of(const Batch& log, std::size_t row) const;
+  bool is_hidden(FoldFields version) const;
   // False, without effect, if the seqs do not ascend strictly.
   bool remember(const Batch& log);
   bool outgrows_memory() const;
@@ -67,6 +68,7 @@ class TableFold final : public KeyMapper, public BatchSink {
   Result<void> end_sort(StoreView& archive);
 
   const ScanRequest& versions_;
+  const std::string_view collection_;
   const WantedRecords& wanted_;
   KeptRows& kept_;
   bool makes_of_records_ = false;  // the table's rows need payloads

@@ -181,6 +181,16 @@ class Dask(Shuffling, ArchiveTest):
         size = sum(file.stat().st_size for file in LARGE.iterdir())
         self.assertLess((METERS[0]() - before) / size, 1.2)
 
+    def test_a_feeds_labels_hide_their_records(self):
+        store = with_hidden_accounts(self.scratch / "labeled")
+        (self.scratch / "labeled/varve-labels.jsonl").write_text(
+            '{"schema":"varve.labels/1","line":0,"rows":[["did:plc:6"]]'
+            ',"checksum":"af037a245a2e686d"}\n'
+            '{"schema":"varve.labels/1","line":1,"end":[],"checksum":"7b1c90ec39fa246b"}\n'
+        )
+        for scan in store.table("posts"), store.state():
+            self.assertEqual(len(scan.to_dask(3).compute()), 5)
+
     def test_saved_lists_and_structs_open_in_a_process_without_varve(self):
         store = varve.open(ARCHIVE)
         posts, log = store.table("posts").to_dask(2), store.log(columns=["seq", "at"]).to_dask(2)

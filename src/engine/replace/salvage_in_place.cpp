@@ -40,9 +40,13 @@ std::unexpected<Error> cannot_replace(const std::string& path, const std::string
   return fail(ErrorCode::invalid_argument, "replace", "cannot replace the store: " + why, path);
 }
 
+bool is_clean_and_complete(const SalvageReport& report) {
+  return report.verdict == Verdict::clean && report.missing_bytes() == 0;
+}
+
 bool needs_no_salvage(const SalvageReport& report) {
   // A queue that ends as after a crash is clean, but may still get holds.
-  return report.verdict == Verdict::clean && report.missing_bytes() == 0 &&
+  return is_clean_and_complete(report) &&
          std::ranges::count(report.consequences, Harm::delayed, &Consequence::harm) == 0;
 }
 
@@ -266,7 +270,7 @@ class InPlaceSalvage {
     const bool none_is_new = std::ranges::all_of(faults.beyond_salvage, [&](const auto& one) {
       return faults_.beyond_salvage.contains(one.first);
     });
-    if (!needs_no_salvage(copy) && !(faults.explain(copy) && none_is_new)) {
+    if (!is_clean_and_complete(copy) && !(faults.explain(copy) && none_is_new)) {
       return fail(ErrorCode::damaged, "replace",
                   "the salvaged store would not be clean either, so nothing was replaced" + fault,
                   path_);

@@ -391,6 +391,7 @@ TEST(Fill, AFilledHeaderDoesNotHideTheLossOfTheRecordsAfterIt) {
   for (const bool copy_has_record : {true, false}) {
     FillStore store("tay2");
     store.append_segment(1);
+    done(store.disk.erase(std::string(store.k_path) + "/.varve-end"));  // it would show the loss
     store.append(copy_has_record ? 1 : 0);
     const std::string copy = store.back_up();
     store.append(1);

@@ -211,6 +211,7 @@ TEST(RepairCall, AsksFirstIfOnlyABackupShowsALoss) {
   queue.append(2);
   queue.back_up();
   done(queue.disk.set_size(last, cut));
+  done(queue.disk.erase(std::string(FillStore::k_path) + "/.varve-end"));  // it shows the cut
   queue.append(2);
   queue.overwrite(queue.segment(0), 512, "damaged");  // the backup can fill this part
   RepairRequest request = consenting_request(queue.disk, queue.environment);

@@ -44,8 +44,10 @@ class Server:
                 outer.seen += not describes
                 if describes:
                     answer = (200, outer.columns)
+                elif outer.plan:
+                    answer = outer.plan.pop(0)
                 else:
-                    answer = outer.plan.pop(0) if outer.plan else (200, "")
+                    answer = (200, "0\n" if query.startswith("SELECT count()") else "")
                 if answer is None:
                     self.close_connection = True
                     return

@@ -56,10 +56,10 @@ def bytes_read() -> int:
     return int(pathlib.Path("/proc/self/io").read_text(encoding="ascii").split()[1])
 
 
-def cost(path: pathlib.Path, engine: str, *words: str) -> tuple[object, int]:
-    """The answer, and the bytes read for it."""
+def cost(path: pathlib.Path, engine: str, *words: str, threads: int = 2) -> tuple[object, int]:
+    """The answer, and the bytes read for it. A second thread reads ahead by a varying amount."""
     before = bytes_read()
-    return sql(path, engine, "--threads", 2, *words), bytes_read() - before
+    return sql(path, engine, "--threads", threads, *words), bytes_read() - before
 
 
 class Cost(unittest.TestCase):
@@ -133,7 +133,7 @@ class Cost(unittest.TestCase):
                     ("limit 3", [(201,), (202,), (203,)], size + 200_000),
                 ):
                     with self.subTest(rest, engine=engine, events=count):
-                        rows, read = cost(path, engine, f"select seq from posts {rest}")
+                        rows, read = cost(path, engine, f"select seq from posts {rest}", threads=1)
                         self.assertEqual(rows, answer)
                         self.assertLess(read - idle, max_bytes)
 

@@ -299,7 +299,8 @@ TEST(KladdeRecovery, EndsATornStateOfOneTransaction) {
   must(files.put("/store", torn));
   ASSERT_EQ(look_at(kladde(), files, "/store").verdict, Verdict::torn);
   const WriteReport report = must(kladde().recover(files, "/store", {}));
-  EXPECT_EQ(report.actions.size(), 1U);
+  EXPECT_EQ(report.actions.size(), 2U);  // the copy of the tail, and the header
+  EXPECT_TRUE(files.identity_of("/store.lost+found"));
   EXPECT_EQ(look_at(kladde(), files, "/store").verdict, Verdict::clean);
 }
 

@@ -6,6 +6,7 @@
 #include "base/format.hpp"
 #include "cli/command.hpp"
 #include "encoders/text/json_lines.hpp"
+#include "engine/files/aside.hpp"
 #include "io/publish.hpp"
 #include "verbs/torture/torture_writer.hpp"
 
@@ -32,7 +33,7 @@ class Torture {
     if (!result_.failure.empty()) {
       result_.kept = path_;
     } else if (!path_.empty()) {
-      VARVE_TRY(remove_store(files_, path_));
+      VARVE_TRY(discard_store());
     }
     return result_;
   }
@@ -69,14 +70,23 @@ class Torture {
     return {};
   }
 
+  // A writer saves a document's torn tail next to it.
+  Result<void> discard_store() {
+    if (const std::string saved = model::folder_next_to(path_); files_.identity_of(saved)) {
+      VARVE_TRY(remove_store(files_, saved));
+    }
+    return remove_store(files_, path_);
+  }
+
   Result<void> new_store() {
     if (!path_.empty()) {
-      VARVE_TRY(remove_store(files_, path_));
+      VARVE_TRY(discard_store());
     }
     path_ = base::format("{}/torture-{}-{}", request_.directory, format_.name(), result_.stores);
     records_ = 0;
     over_ = false;
-    VARVE_TRY(io::refuse_existing(files_, path_));  // it is removed afterwards
+    VARVE_TRY(io::refuse_existing(files_, path_));  // both are removed afterwards
+    VARVE_TRY(io::refuse_existing(files_, model::folder_next_to(path_)));
     VARVE_TRY(format_.init(files_, path_, {}));
     ++result_.stores;
     return {};

@@ -43,6 +43,7 @@ NEVER_PRINTED = {
         ("round.cpp", "`varve sql` may need"), ("catalog.cpp", "tables are missing"),
         ("typed_tables.cpp", "or to a feed with --app"),
         ("active_accounts.cpp", "with --include-hidden"),
+        ("label_note.cpp", "use that release"), ("label_note.cpp", "labels is damaged"),
     ],
     "a feed records what its tables need": [
         ("change_feed.cpp", "the recorder's filter"), ("table_view.cpp", "--kind commit"),

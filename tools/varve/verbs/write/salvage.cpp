@@ -8,6 +8,7 @@
 #include "cli/open.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/fill_rules.hpp"
+#include "model/descriptor.hpp"
 #include "model/repair_advice.hpp"
 #include "model/table_options.hpp"
 #include "store/repair/repair_backups.hpp"

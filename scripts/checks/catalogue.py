@@ -58,7 +58,7 @@ def sanitized_programs(*names: str) -> list[Need]:
 
 SUITE = part("suite", "scripts/test", minutes=75)
 CLANG = part("clang", "build/sanitized/build/asan/tools/varve/varve --version", SANITIZED_TOOL)
-# What CI always runs, besides TIDY and FRESH_LIVES.
+# What CI runs for every change, besides TIDY and FRESH_LIVES.
 FIXED = [
     part("format", "scripts/format --check", minutes=0.5),
     part("lint", "scripts/lint", minutes=0.5),

@@ -7,7 +7,6 @@
 """
 
 import argparse
-import concurrent.futures
 import dataclasses
 import hashlib
 import math
@@ -19,12 +18,13 @@ from baseline import ROOT, head, present_files
 
 from checks import catalogue, release_file
 from checks.part import Part, minutes_of, named, print_names
-from checks.runner import BUILDING_NICENESS, Runner, log_of
+from checks.runner import Runner, log_of
 
 # In processor minutes on a slow machine, which has two cores and must be done within 90 minutes.
 BUDGET_MINUTES = 134
-# A machine can be slower than the estimates assume, so no chosen part begins after this time.
-LAST_START_MINUTES = 65
+# Some machines are half as fast as the estimates assume. So whatever needs the sanitized build
+# comes last, and is stopped at this time.
+STOP_MINUTES = 80
 
 
 def share_left_to_tidy() -> float:
@@ -55,42 +55,13 @@ def choose(fixed: list[Part], commit: str) -> list[Part]:
 
 
 def run_until(runner: Runner, parts: list[Part], deadline: float) -> list[Part]:
-    """Returns the parts that began before `deadline`, which is a time of the monotonic clock."""
+    """Returns the parts that ended before `deadline`, which is a time of the monotonic clock."""
     for count, part in enumerate(parts):
-        if time.monotonic() >= deadline:
+        if not runner.run(part, deadline=deadline) and time.monotonic() >= deadline:
+            runner.outcomes.pop()
             print_names("Left out for lack of time", parts[count:])
             return parts[:count]
-        runner.run(part)
     return parts
-
-
-def run_in_lanes(runner: Runner, steps: list[Part]) -> None:
-    """Tests often wait, so clang-tidy and the sanitized build take what the others leave.
-
-    The sanitized tests begin after the suite, because two suites at once would starve each other's
-    servers.
-    """
-    tidy = [step for step in steps if step.name == catalogue.TIDY.name]
-    building = [step for step in steps if step == catalogue.CLANG]
-    later = [
-        step for step in steps if step.check in catalogue.SANITIZED_CHECKS and step not in building
-    ]
-    first = [step for step in steps if step not in (*tidy, *building, *later)]
-
-    def run_unseen(parts: list[Part]) -> None:
-        for part in parts:
-            runner.run(part, shows=False, niceness=BUILDING_NICENESS)
-
-    with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        built, tidied = pool.submit(run_unseen, building), pool.submit(run_unseen, tidy)
-        for step in first:
-            runner.run(step)
-        built.result()
-        for step in later:
-            runner.run(step)
-        tidied.result()
-    for step in (*tidy, *building):
-        print(f"\n=== {step.name}\n{log_of(step).read_text(errors='replace')}", end="")
 
 
 def main() -> int:
@@ -102,23 +73,25 @@ def main() -> int:
     options = parser.parse_intermixed_args()
     began = time.monotonic()
     fixed = fixed_steps(share_left_to_tidy())
-    chosen: list[Part] = []
+    sanitized: list[Part] = []
     if options.names:
         steps = named(fixed + catalogue.sanitizers(), options.names)
         print_names("Named", steps)
     else:
-        steps, chosen = fixed, choose(fixed, head())
-        print_names("Always", fixed)
-        print_names("Chosen", chosen)
-    print(f"Estimate: {minutes_of(steps + chosen):.0f} processor minutes", flush=True)
+        steps = [step for step in fixed if step.check not in catalogue.SANITIZED_CHECKS]
+        sanitized = [step for step in fixed if step not in steps] + choose(fixed, head())
+        print_names("Always", steps)
+        print_names("While there is time", sanitized)
+    print(f"Estimate: {minutes_of(steps + sanitized):.0f} processor minutes", flush=True)
     if options.plan:
         return 0
 
     for group in ("check", "promtool"):
         subprocess.run([ROOT / "scripts/packages", group], check=True)
     runner = Runner()
-    run_in_lanes(runner, steps)
-    steps += run_until(runner, chosen, began + 60 * LAST_START_MINUTES)
+    for step in steps:
+        runner.run(step)
+    steps += run_until(runner, sanitized, began + 60 * STOP_MINUTES)
 
     runner.report()
     print(f"All steps took {time.monotonic() - began:.0f} seconds.")

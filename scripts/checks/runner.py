@@ -3,6 +3,7 @@
 
 import collections
 import dataclasses
+import math
 import os
 import pathlib
 import subprocess
@@ -53,34 +54,47 @@ class Runner:
         }
         LOGS.mkdir(parents=True, exist_ok=True)
 
-    def run(self, part: Part, shows: bool = True, niceness: int = 0) -> bool:
-        """Returns whether the part passed. With `shows`, its output is printed as it comes."""
+    def run(
+        self, part: Part, shows: bool = True, niceness: int = 0, deadline: float = math.inf
+    ) -> bool:
+        """Returns whether the part passed. With `shows`, its output is printed as it comes.
+
+        At `deadline`, a time of the monotonic clock, the part is stopped and fails.
+        """
         if shows:
             print(f"\n=== {part.name}", flush=True)
         outcome = Outcome(part)
         log_of(part).write_bytes(b"")
+
+        def execute(command: str) -> bool:
+            shell = ["nice", "-n", str(niceness), "bash", "-euo", "pipefail", "-c", command]
+            if deadline == math.inf:
+                return self.execute(shell, outcome, shows)
+            seconds = math.ceil(deadline - time.monotonic())
+            limit = ["timeout", "--kill-after=30", str(seconds)]
+            return seconds > 0 and self.execute(limit + shell, outcome, shows)
+
         for need in part.needs:
             with self.making[need]:
                 if need not in self.made:
-                    self.made[need] = self.execute(need.command, outcome, shows, niceness)
+                    self.made[need] = execute(need.command)
             if not self.made[need]:
                 outcome.failure = f"FAILED: it needs `{need.command}`, which failed"
                 break
-        if not outcome.failure and not self.execute(part.command, outcome, shows, niceness):
+        if not outcome.failure and not execute(part.command):
             outcome.failure = "FAILED"
         self.outcomes.append(outcome)
         times = f"{outcome.seconds:.0f} s, {outcome.processor_seconds:.0f} s of processor time"
         print(f"--- {part.name}: {outcome.failure or 'passed'} ({times})", flush=True)
         return not outcome.failure
 
-    def execute(self, command: str, outcome: Outcome, shows: bool, niceness: int) -> bool:
+    def execute(self, command: list[str], outcome: Outcome, shows: bool) -> bool:
         """Writes to a file, because a pipe would wait for any server that a failed test leaves."""
         began = time.monotonic()
         with log_of(outcome.part).open("ab") as log:
             start = log.tell() + 1
-            shell = ["nice", "-n", str(niceness), "bash", "-euo", "pipefail", "-c", command]
             child = subprocess.Popen(
-                shell,
+                command,
                 cwd=ROOT,
                 env=self.environment,
                 stdin=subprocess.DEVNULL,
@@ -89,7 +103,11 @@ class Runner:
             )
         follow = ["tail", "-f", "-s0.1", f"-c+{start}", f"--pid={child.pid}", log.name]
         viewer = subprocess.Popen(follow) if shows else None
-        _, status, usage = os.wait4(child.pid, 0)
+        try:
+            _, status, usage = os.wait4(child.pid, 0)
+        except KeyboardInterrupt:
+            child.terminate()  # `timeout` leaves the terminal's process group
+            raise
         child.returncode = os.waitstatus_to_exitcode(status)
         if viewer:
             viewer.wait()

@@ -104,7 +104,7 @@ def test(folder: str, known: set[str], arguments: list[str]) -> int:
     # By name, because with -R or -E, ctest would apply numbers to the tests that those leave.
     chosen = BUILD / f"tests-of-{folder}.txt"
     chosen.write_text("\n".join(names) + "\n", encoding="utf-8")
-    # Many tests wait, hence one job more than cores.
-    ctest += ["-j", str(len(os.sched_getaffinity(0)) + 1), "--output-on-failure"]
+    # Many tests wait, hence two jobs for each core.
+    ctest += ["-j", str(2 * len(os.sched_getaffinity(0))), "--output-on-failure"]
     ctest += ["--no-tests=error", "--tests-from-file", str(chosen), *arguments]
     return subprocess.run(ctest, env=os.environ | {"VARVE_TEST_SMALL": "1"}).returncode

@@ -7,7 +7,6 @@ import pathlib
 import sys
 import tempfile
 import unittest
-from unittest import mock
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "scripts"))
@@ -38,16 +37,6 @@ class Ci(unittest.TestCase):
         fixed = ci.fixed_steps(0)
         chosen = names(part for commit in range(300) for part in ci.choose(fixed, str(commit)))
         self.assertEqual(chosen, names(catalogue.sanitizers()))
-
-    def test_no_chosen_part_begins_after_the_deadline(self):
-        parts, runner = catalogue.sanitizers()[:3], mock.Mock()
-        with (
-            mock.patch.object(ci.time, "monotonic", side_effect=[1, 9, 10]),
-            contextlib.redirect_stdout(io.StringIO()) as said,
-        ):
-            self.assertEqual(ci.run_until(runner, parts, deadline=10), parts[:2])
-        self.assertEqual(runner.run.call_args_list, [mock.call(part) for part in parts[:2]])
-        self.assertEqual(said.getvalue(), f"Left out for lack of time: {parts[2].name}\n")
 
 
 class Products(unittest.TestCase):

@@ -11,10 +11,12 @@ import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-# Appended to the real catalogue. A step fails if the variable FAILING names it.
+# Appended to the real catalogue. A step fails if the variable FAILING names it, and hangs if
+# HANGING does.
 STEPS = """
 def trivial(name, *needs, minutes=0):
     command = f'echo {name} >> build/ran; [ "${{FAILING:-}}" != {name} ]'
+    command += f'; [ "${{HANGING:-}}" != {name} ] || sleep 600'
     return part(name, command, *needs, minutes=minutes)
 
 SUITE, CLANG, FRESH_LIVES, TIDY = map(trivial, ("suite", "clang", "fresh-lives", "tidy"))
@@ -162,6 +164,19 @@ class Ci(Repository):
         ran = self.ran(".ci/run", code=1, FAILING="tool")
         self.assertEqual(ran, self.STEPS - {"sanitizers:small"})
         self.assertIn("FAILED: sanitizers:small\n", self.output)
+
+    def test_only_the_sanitized_steps_are_stopped_at_the_deadline(self):
+        script = self.root / "scripts/checks/ci.py"
+        original = script.read_text()
+        left_out = "Left out for lack of time: clang sanitizers:small\n"
+        script.write_text(re.sub(r"(?m)^STOP_MINUTES = .*", "STOP_MINUTES = 0", original))
+        ran = self.ran(".ci/run", code=1, FAILING="suite")
+        self.assertEqual(ran, {"suite", "fresh-lives", "tidy"})
+        self.assertIn(left_out, self.output)
+        self.assertIn("FAILED: suite\n", self.output)
+        script.write_text(re.sub(r"(?m)^STOP_MINUTES = .*", "STOP_MINUTES = 0.1", original))
+        self.command(".ci/run", HANGING="clang")
+        self.assertIn(left_out, self.output)
 
     def test_a_fresh_life_is_reported_and_does_not_block(self):
         self.assertIn("A life failed", self.command(".ci/run", FAILING="fresh-lives"))

@@ -34,6 +34,7 @@ string(JOIN "|" varve_self_scaling_tests
   "postgres_life" "^python.(lookups|meaning|options|package|pages|queries|shortcuts)$"
   "^record.(refetch|unattended)$" "^exports.changes$" "^oracle"
   "^repair.(command|drill|nightly.*|replaced_store|service|single_damage)$"
+  "^feed.lexicon_history.tangled$"
   "^python.engines$" "^repair.busy_backup$" "^kladde.compile_lossy_types$" "^compile_fail.old_standard$")
 
 # These C++ tests use `scaled()` or `small_run()` of support.hpp, and get VARVE_TEST_SMALL=1.

@@ -77,7 +77,7 @@ class Replay:
         with tarfile.open(HISTORIES / f"{name}.tar.xz") as file:
             file.extractall(self.directory)  # noqa: S202
         versions = sorted((self.directory / name).glob("[0-9]*"))
-        if os.environ.get("VARVE_TEST_SMALL") and len(versions) > 5:
+        if os.environ.get("VARVE_TEST_FULL", "0") == "0" and len(versions) > 5:
             versions = versions[7:11]
         before = {}
         for step, self.lexicons in enumerate(versions + versions[-2::-1]):

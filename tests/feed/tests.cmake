@@ -18,7 +18,7 @@ if(Python_EXECUTABLE AND TARGET varve_tool)
   varve_python_cases(feed.evolution feed/evolution_test.py)
   varve_python_cases(feed.deployment feed/deployment_test.py)
   varve_python_cases(feed.lexicon_history feed/lexicon_history_test.py)
-  # Sixteen versions take too long under the sanitizers, where Teal's history stands for them.
+  # Its many types take too long under the sanitizers, where Teal's history stands for them.
   set_tests_properties(feed.lexicon_history.tangled PROPERTIES TIMEOUT 1800)
   if(VARVE_SANITIZE)
     set_tests_properties(feed.lexicon_history.tangled PROPERTIES DISABLED ON)

@@ -141,6 +141,7 @@ Result<void> FollowedLabels::store_state(LabelState state) {
   for (const auto& [did, progress] : labelers_) {
     state[did] = progress.text();
   }
+  has_changed_rows_ = unlisted_.take_change() || has_changed_rows_;
   has_unsaved_rows_ = has_unsaved_rows_ || has_changed_rows_;
   if (!std::exchange(has_changed_rows_, false) && state == state_) {
     return {};
@@ -305,14 +306,13 @@ Result<void> FollowedLabels::remove_needless() {
 }
 
 Result<void> FollowedLabels::write(const PendingChanges& applied) {
-  if (labelers_.empty()) {
-    return {};
+  if (!labelers_.empty()) {
+    for (LabelNews& news : source_->take_news()) {
+      VARVE_TRY(take(std::move(news)));
+    }
+    VARVE_TRY(ask_about(applied));
+    VARVE_TRY(remove_needless());
   }
-  for (LabelNews& news : source_->take_news()) {
-    VARVE_TRY(take(std::move(news)));
-  }
-  VARVE_TRY(ask_about(applied));
-  VARVE_TRY(remove_needless());
   return store_state(state_);
 }
 

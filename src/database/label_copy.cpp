@@ -8,6 +8,7 @@
 
 #include "base/format.hpp"
 #include "base/whole_number.hpp"
+#include "database/unlisted_accounts.hpp"
 
 namespace varve::database {
 
@@ -51,7 +52,7 @@ Result<void> ArchivedLabels::load_rows(const LabelState& state) {
   return source_.read_copy([&](const LabelRows& page) {
     std::vector<LabelRow> rows;
     for (const Database::Texts& row : page) {
-      if (row.size() == k_copied_columns) {
+      if (row.size() == k_copied_columns && row[k_copied_src] != k_unlisted_src) {
         rows.push_back({row[k_copied_src], row[k_copied_uri], row[k_copied_val],
                         base::whole_number<std::int64_t>(row[k_copied_expiry]),
                         base::whole_number<std::int64_t>(row[k_copied_noted]).value_or(loaded_us)});
@@ -90,10 +91,10 @@ Result<LabelRows> ArchivedLabels::read_page(const LabelState& state, const Datab
   const std::string_view micros = database_.dialect().micros_of;
   return database_.query(
       base::format("select uri, src, val, {}, {} from {} where (uri, src, val) > ($1, $2, $3) and "
-                   "{} order by uri, src, val limit {}",
+                   "({} or {}) order by uri, src, val limit {}",
                    base::format_runtime(micros, "expires_at"),
                    base::format_runtime(micros, "noted_at"), layout_.own(k_labels_table),
-                   is_followed_in(state), k_labels_per_page),
+                   is_followed_in(state), LabelTable::is_from(k_unlisted_src), k_labels_per_page),
       after);
 }
 

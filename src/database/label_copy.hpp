@@ -3,6 +3,9 @@
 //
 // The copy has the labelers' rows together with their cursors, so the streams bring even an old one
 // up to date. Each change raises a version, and the side with the higher one replaces the other.
+//
+// It also has the labels of unlisted accounts, but only for the archive's readers. Each database
+// finds those accounts by itself.
 #pragma once
 
 #include <cstdint>

@@ -21,7 +21,6 @@ namespace {
 
 constexpr std::string_view k_unlisted_table = "varve_unlisted";
 constexpr const char* k_list_state = "accounts";
-constexpr const char* k_unlisted_src = "--did-file";
 // A fetch for an account that returns may begin this much too early.
 constexpr std::int64_t k_list_note_interval_us = 60'000'000;
 
@@ -126,6 +125,7 @@ Result<void> UnlistedAccounts::hide(const std::map<std::string, std::int64_t>& s
                                               time_us, database_.dialect().is_key),
                                  some));
   }
+  has_changed_labels_ = has_changed_labels_ || !labels.empty();
   return labels_.put(labels, false);
 }
 
@@ -164,6 +164,7 @@ Result<void> UnlistedAccounts::show_fetched() {
       VARVE_ASSIGN(const auto dids,
                    database_.run("delete from " + table_ + " where gap = $1 returning did", {gap}));
       VARVE_TRY(labels_.remove(dids, LabelTable::is_from(k_unlisted_src)));
+      has_changed_labels_ = has_changed_labels_ || !dids.empty();
       awaited_gaps_.erase(gap);
     }
   }

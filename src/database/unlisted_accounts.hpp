@@ -26,6 +26,9 @@
 
 namespace varve::database {
 
+// The source of those labels.
+inline constexpr const char* k_unlisted_src = "--did-file";
+
 // All calls run in the caller's transaction, and do nothing without DatabaseOptions::labels. The
 // references outlive the object.
 class UnlistedAccounts {
@@ -48,6 +51,8 @@ class UnlistedAccounts {
   Result<void> write(const PendingChanges& applied);
   // Whether write() has work of its own.
   bool has_news() const;
+  // Whether it has added or removed a label since the last call.
+  bool take_change() { return std::exchange(has_changed_labels_, false); }
 
   // Removes the labels about accounts that the database neither records nor has rows of.
   Result<void> leave_out_strangers(std::vector<Label>& labels);
@@ -78,6 +83,7 @@ class UnlistedAccounts {
   std::optional<std::int64_t> noted_us_;  // that time, as this session has stored it
   std::int64_t asked_us_ = 0;             // when the source was last asked for such a time
   std::set<std::string> awaited_gaps_;
+  bool has_changed_labels_ = false;
 };
 
 }  // namespace varve::database

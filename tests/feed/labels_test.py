@@ -26,6 +26,11 @@ class AnyDatabase(AnyLabeler):
         path.write_text("".join(f"{account.did}\n" for account in accounts))
         return "--did-file", path
 
+    def archived(self, archive=None):
+        query = "--json", "select text from posts order by 1"
+        rows = varve("sql", archive or self.archive, *query).stdout.splitlines()
+        return [json.loads(row)["text"] for row in rows]
+
     def test_one_insert_bans_an_author_until_it_is_deleted_or_expires(self):
         self.lexicon(NOTE, {"text": TEXT})
         for account in self.ada, self.bob:
@@ -67,6 +72,7 @@ class AnyDatabase(AnyLabeler):
         self.assertEqual(self.changes(),
                          [("hide", self.bob.did, False), ("hide", eve.did, False)])
         self.assertEqual(self.values("select count(*) from posts"), [4])
+        wait_until(lambda: self.archived() == ["a"])
         feed.stop()
         self.bob.delete(POST, "b")
         self.post(self.bob, "d")
@@ -76,11 +82,12 @@ class AnyDatabase(AnyLabeler):
         again, copy = self.new_database("again"), self.directory / "again.archive"
         shutil.copytree(self.archive, copy)
         self.feed(*self.members(self.ada), db=again, archive=copy)
-        self.assertEqual(self.shown(again), list("af"))
+        self.assertEqual((self.shown(again), self.archived(copy)), (list("af"), list("af")))
         for where in {}, {"db": again, "archive": copy}:
             self.feed(*self.members(*everyone), **where)
             db = where.get("db", self.db)
             self.assertEqual(self.shown(db), list("acdf"))
+            self.assertEqual(self.archived(where.get("archive")), list("acdf"))
             self.assertEqual(db.rows("select uri from varve_labels union all "
                                      "select description from varve_gaps"), [])
 
@@ -281,6 +288,7 @@ class Sqlite(AnyDatabase, Moderated):
         self.post(self.bob, "b")
         self.feed(*self.members(self.ada, self.bob))
         self.feed(*self.members(self.ada))
+        self.assertEqual(self.archived(), [])
         self.bob.delete(POST, "b")
         self.deliver()
         missed = len(self.stream.messages)

@@ -5,6 +5,7 @@
 #include <cerrno>
 
 #include "engine/files/aside.hpp"
+#include "io/access.hpp"
 #include "io/disk_reserve.hpp"
 #include "kladde/commands/record_line.hpp"
 #include "kladde/commands/view.hpp"
@@ -51,13 +52,16 @@ Result<PageSet> pages_of_tail(const io::File& file, const World& world, const Jo
   return pages;
 }
 
-// Saves those pages next to the file. A full disk, which may be what has torn the write, must not
-// keep the store from being compacted.
+// Saves those pages next to the file itself, where a purge finds them whichever link it follows. A
+// full disk, which may be what has torn the write, must not keep the store from being compacted.
 Result<Actions> save_tail(io::FileSystem& files, const io::File& file, const World& world,
                           const Journal& journal, bool dry_run) {
   VARVE_ASSIGN(const PageSet pages, pages_of_tail(file, world, journal));
-  const io::SplitPath split = io::split_path(file.path());
+  const io::SplitPath split = io::split_path(io::resolve_last_component(files, file.path()));
   const auto save = [&](const model::EndangeredBytes& bytes) -> Result<void> {
+    if (dry_run) {
+      return {};
+    }
     VARVE_ASSIGN(const auto home, files.open_directory(split.parent));
     return model::save_next_to(*home, split.name, bytes);
   };
@@ -66,7 +70,7 @@ Result<Actions> save_tail(io::FileSystem& files, const io::File& file, const Wor
     const model::EndangeredBytes bytes{model::reader_of(file), first * k_page_bytes,
                                        end * k_page_bytes};
     std::string what = "save a copy in " + model::folder_next_to(split.name);
-    if (const auto saved = dry_run ? Result<void>() : save(bytes); !saved) {
+    if (const auto saved = save(bytes); !saved) {
       if (!model::is_saving_forbidden(saved.error()) && !io::is_out_of_space(saved.error())) {
         return std::unexpected(saved.error());
       }

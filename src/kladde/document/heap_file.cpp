@@ -4,7 +4,8 @@
 // A migration and a purge replace the file in the same steps, under the old file's lock:
 // 1. Write every allocation into a new store under a staging name.
 // 2. Load it, which verifies every page.
-// 3. Delete the previous earlier file, and perhaps keep the old file as the next one.
+// 3. Delete the previous earlier file. Keep the old file as the next one, or else delete the saved
+//    tails of its journal.
 // 4. Rename it over the old file, and sync the directory.
 // A crash leaves the old or the new file, and perhaps the staging file, which the next run reuses.
 #include <algorithm>
@@ -13,6 +14,8 @@
 
 #include "base/assert.hpp"
 #include "base/ensure.hpp"
+#include "base/whole_number.hpp"
+#include "engine/files/aside.hpp"
 #include "engine/files/replace_file.hpp"
 #include "io/access.hpp"
 #include "io/take_after.hpp"
@@ -49,6 +52,31 @@ Result<void> read_back(const io::File& file, std::uint64_t epoch, const StoreOpt
     return model::reads_back_wrong(file.path());
   }
   return {};
+}
+
+// Their names begin with their offset. What a salvage has put into the same folder stays, because
+// it may be the only copy of a lost value.
+Result<void> remove_saved_tails(io::Directory& directory, const std::string& name) {
+  const std::string folder = model::folder_next_to(name);
+  const auto saved = directory.open_directory(folder);
+  if (!saved) {
+    const int reason = saved.error().system_errno;
+    if (reason == ENOENT || reason == ENAMETOOLONG || reason == ENOTDIR) {
+      return {};
+    }
+    return std::unexpected(saved.error());
+  }
+  VARVE_ASSIGN(const auto entries, (*saved)->list());
+  bool is_emptied = true;
+  for (const io::DirectoryEntry& entry : entries) {
+    if (base::whole_number<std::uint64_t>(entry.name.substr(0, entry.name.find('-')))) {
+      VARVE_TRY((*saved)->remove_file(entry.name));
+    } else {
+      is_emptied = false;
+    }
+  }
+  VARVE_TRY((*saved)->sync());
+  return is_emptied ? directory.remove_directory(folder) : Result<void>();
 }
 
 Result<WrittenValue> create_file(io::FileSystem& files, const std::string& path,
@@ -157,6 +185,9 @@ Result<WrittenValue> Heap::replace_file(const Images& images, const std::vector<
     }
     if (old_file == OldFile::kept) {
       std::ignore = keep_earlier_file(*directory, split.name, *old.file);
+    } else if (auto removed = remove_saved_tails(*directory, split.name);
+               !removed && old_file == OldFile::purged) {
+      return removed;
     }
     old.poisoned = true;  // from here on, its file may have lost its name
     return {};

@@ -252,6 +252,38 @@ TEST_F(DocumentFile, APurgeOrAConversionThatMayDiscardValuesLeavesNoEarlierFile)
   }
 }
 
+TEST_F(DocumentFile, APurgeOrAConversionThatMayDiscardValuesRemovesSavedTails) {
+  const std::string folder = std::string(k_path) + ".lost+found";
+  const auto save_tail = [&] {
+    std::ignore = files_.erase(k_path);
+    save<First>({"old"});
+    {
+      auto document = must(Document<First>::open(files_, k_path));
+      must(document.root().set({{std::string(k_note_bytes, '-')}}));
+      must(document.root().set({{"secret" + std::string(k_note_bytes, '+')}}));
+    }
+    base::Bytes bytes = must(files_.get(k_path));
+    std::fill_n(&bytes.at(base::as_text(bytes).find("++++")), k_note_bytes, std::byte{0});
+    must(files_.put(k_path, bytes));
+    must(format().recover(files_, k_path, {}));
+    ASSERT_THAT(files_.paths(folder), ::testing::SizeIs(1));
+  };
+  save_tail();
+  start<Second>();
+  EXPECT_TRUE(files_.identity_of(folder));
+  start<WithoutNotes>();
+  EXPECT_FALSE(files_.identity_of(folder));
+
+  save_tail();
+  purge<First>();
+  EXPECT_FALSE(files_.identity_of(folder));
+
+  save_tail();
+  must(files_.put(folder + "/page-2.bin", base::as_bytes("of a salvage")));
+  purge<First>();
+  EXPECT_THAT(files_.paths(folder), ::testing::ElementsAre(HasSubstr("page-2.bin")));
+}
+
 TEST_F(DocumentFile, AnEarlierFileThatIsWrittenToStays) {
   save<First>({"old"});
   start<Second>();

@@ -64,6 +64,8 @@ class SpanSalvage {
   Result<void> choose_world() {
     VARVE_ASSIGN(const Generation wanted, generation_option(request_.options));
     VARVE_ASSIGN(governing_, governing_epoch(file_->inner()));
+    VARVE_ASSIGN(const io::FileIdentity stored, file_->inner().identity());
+    stored_bytes_ = stored.size_bytes;
     VARVE_ASSIGN(const bool came_back, correct_headers());
     VARVE_ASSIGN(CorrectedWorld newer, read_corrected(Generation::newer, came_back));
     const bool may_choose = !request_.options.contains("world");
@@ -89,6 +91,9 @@ class SpanSalvage {
                   "can be dropped, so only a backup helps",
                   file_->path());
     }
+    if (file_->completes_page && !taken_.torn_at) {
+      taken_.torn_at = taken_.unproven_at;  // the transaction that the cut went through
+    }
     // The lost header may have led to records that only its version knows.
     if (taken_.other_slot == OtherSlot::may_hide_state && has_newer_version(taken_.header())) {
       return refuse_newer_data(file_->path());
@@ -102,7 +107,7 @@ class SpanSalvage {
     report.detail.set("world", takes_older_ ? "older" : "newer")
         .set("epoch", taken_.header().epoch)
         .set("transactions", taken_.transactions);
-    VARVE_TRY(report_ranges(ranges(), file_->inner(), taken_.file_bytes, output, report));
+    VARVE_TRY(report_ranges(ranges(), file_->inner(), stored_bytes_, output, report));
     VARVE_TRY(state_loss(report));
     return output != nullptr ? write_copy(*output) : Result<void>();
   }
@@ -143,7 +148,9 @@ class SpanSalvage {
       if (round < k_max_rounds) {
         VARVE_TRY(correct(world));
       }
-      if (file_->bytes.size() == known) {
+      if (world.is_journal_cut && !file_->completes_page) {
+        file_->completes_page = true;
+      } else if (file_->bytes.size() == known) {
         VARVE_ASSIGN(world.is_readable, has_value(world, std::move(loaded), generation));
         return world;
       }
@@ -231,7 +238,8 @@ class SpanSalvage {
   }
 
   Result<void> state_loss(SalvageReport& report) const {
-    report.absent_unknown = lacks_flush_ || taken_.other_slot == OtherSlot::may_hide_state ||
+    report.absent_unknown = lacks_flush_ || file_->completes_page ||
+                            taken_.other_slot == OtherSlot::may_hide_state ||
                             model::context_of(request_).lost_end_bytes;
     report.unknown_records += taken_.torn_at ? 1 : 0;
     if (!report.absent_unknown && !taken_.torn_at) {
@@ -295,6 +303,7 @@ class SpanSalvage {
   std::shared_ptr<CorrectedFile> file_;
   LoadRequest load_;
   std::optional<std::uint64_t> governing_;  // the epoch before anything was read or corrected
+  std::uint64_t stored_bytes_ = 0;          // without the zeros that may complete the last page
   PageSet corrected_journal_;
   CorrectedWorld taken_;
   PageSet abandoned_pages_;  // the bad ones of a newer world that is not taken

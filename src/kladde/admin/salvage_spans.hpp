@@ -3,6 +3,7 @@
 // part can be dropped. So the new file is a corrected copy, and nothing is encoded again:
 //
 //   1. Correct one byte of each header or transaction, and one bit of each page, as in a document.
+//      Complete a partial last page with zeros if the journal has transactions in it.
 //   2. Take the newer world. Take the older one if the newer one is still damaged, or if a writer
 //      has continued from the older one while the newer header was corrupt.
 //   3. End the journal after its last valid transaction.

@@ -121,7 +121,9 @@ Result<VerifyReport> View::verify_spans(FindingSink& findings) const {
   report.counts.bytes = report.counts.units * k_page_bytes;
   report.counts.records = world.records;
   report.intact_records = world.records;
-  report.unknown_records = world.torn_at || world.other_slot == OtherSlot::may_hide_state ? 1 : 0;
+  const bool lacks_end =
+      world.torn_at || world.is_journal_cut || world.other_slot == OtherSlot::may_hide_state;
+  report.unknown_records = lacks_end ? 1 : 0;
   return report;
 }
 

@@ -72,7 +72,11 @@ class JournalRead {
     }
     VARVE_TRY(fill_in());
     VARVE_TRY(check_pages());
-    VARVE_TRY(check_partial_page());
+    VARVE_ASSIGN(auto cut,
+                 find_cut_journal(file_, world_.file_bytes, walker_, request_.max_memory_bytes));
+    if (cut) {
+      VARVE_TRY(policy_.complain(*std::move(cut)));
+    }
     return std::move(out_);
   }
 
@@ -280,29 +284,6 @@ class JournalRead {
       VARVE_TRY(policy_.complain(std::move(finding)));
     }
     return {};
-  }
-
-  // The format ignores a partial last page. But a writer adds each page whole before it appends to
-  // it, so an intact transaction there shows that the file was cut, which no crash explains.
-  Result<void> check_partial_page() {
-    const std::uint64_t partial_bytes = world_.file_bytes % k_page_bytes;
-    if (partial_bytes == 0 ||
-        (out_.stop != StopReason::pointer_past_end && out_.stop != StopReason::next_past_end)) {
-      return {};
-    }
-    PageReader with_partial(file_, world_.page_count + 1);
-    JournalWalker walker(with_partial, walker_.checkpoint(), request_.max_memory_bytes);
-    VARVE_ASSIGN(const auto transaction, walker.next());
-    VARVE_ASSIGN(const io::FileIdentity now, file_.identity());
-    if (!transaction || now.size_bytes != world_.file_bytes) {
-      return {};  // a writer may have completed the page, and appended to it since
-    }
-    Finding finding = page_finding(
-        static_cast<PageNumber>(world_.page_count), "journal page",
-        {word::partial_page, 0, Number::decimal(k_page_bytes), Number::decimal(partial_bytes)},
-        "the file was cut inside its journal, and the partial last page has intact transactions");
-    finding.length = partial_bytes;
-    return policy_.complain(std::move(finding));
   }
 
   const io::File& file_;

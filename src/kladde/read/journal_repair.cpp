@@ -6,6 +6,7 @@
 
 #include "base/cursor.hpp"
 #include "kladde/codec/crc_unwinder.hpp"
+#include "kladde/read/policy.hpp"
 
 namespace varve::kladde {
 
@@ -214,6 +215,31 @@ Result<std::optional<CorruptByte>> find_corrupt_byte(PageReader& pages, std::uin
   VARVE_ASSIGN(const auto outcome,
                RepairSearch(pages, epoch, max_bytes, decodes).examine(start, 0));
   return outcome.corrupt;
+}
+
+Result<std::optional<Finding>> find_cut_journal(const io::File& file, std::uint64_t file_bytes,
+                                                const JournalWalker& stopped,
+                                                std::uint64_t max_bytes) {
+  const std::uint64_t partial_bytes = file_bytes % k_page_bytes;
+  const StopReason stop = stopped.stop_reason();
+  if (partial_bytes == 0 ||
+      (stop != StopReason::pointer_past_end && stop != StopReason::next_past_end)) {
+    return std::nullopt;
+  }
+  const std::uint64_t whole_pages = std::min(file_bytes / k_page_bytes, k_max_pages);
+  PageReader with_partial(file, whole_pages + 1);
+  JournalWalker walker(with_partial, stopped.checkpoint(), max_bytes);
+  VARVE_ASSIGN(const auto transaction, walker.next());
+  VARVE_ASSIGN(const io::FileIdentity now, file.identity());
+  if (!transaction || now.size_bytes != file_bytes) {
+    return std::nullopt;  // a writer may have completed the page, and appended to it since
+  }
+  Finding finding = page_finding(
+      static_cast<PageNumber>(whole_pages), "journal page",
+      {word::partial_page, 0, Number::decimal(k_page_bytes), Number::decimal(partial_bytes)},
+      "the file was cut inside its journal, and the partial last page has intact transactions");
+  finding.length = partial_bytes;
+  return finding;
 }
 
 }  // namespace varve::kladde

@@ -39,4 +39,12 @@ Result<std::optional<CorruptByte>> find_corrupt_byte(PageReader& pages, std::uin
                                                      const Checkpoint& start,
                                                      std::uint64_t max_bytes, RecordCheck decodes);
 
+// The finding of damage if the `stopped` walk continues with an intact transaction in a partial
+// last page. The format ignores such a page. But a writer adds each page whole before it appends to
+// it, so the file was cut, which no crash explains. `file_bytes` is the size that the walk has
+// seen.
+Result<std::optional<Finding>> find_cut_journal(const io::File& file, std::uint64_t file_bytes,
+                                                const JournalWalker& stopped,
+                                                std::uint64_t max_bytes);
+
 }  // namespace varve::kladde

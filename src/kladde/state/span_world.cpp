@@ -373,6 +373,13 @@ class SpanLoad {
     if (world_.torn_at) {
       return false;
     }
+    VARVE_ASSIGN(auto cut,
+                 find_cut_journal(file_, world_.file_bytes, walker, request_.max_memory_bytes));
+    if (cut) {
+      world_.is_journal_cut = true;
+      refuse(*std::move(cut));
+      return false;
+    }
     std::optional<CorruptByte> corrupt;
     if (stop == StopReason::length || stop == StopReason::transaction_crc ||
         stop == StopReason::trailer_crc) {

@@ -60,6 +60,7 @@ struct SpanWorld {
   std::optional<std::uint64_t> torn_at;       // the file offset after the last valid transaction
   std::optional<std::uint64_t> unproven_at;   // likewise, if bytes follow that may be stale
   std::optional<std::uint64_t> missing_page;  // with the external bytes that the next one lacks
+  bool is_journal_cut = false;                // it continues in a partial last page
 
   PageSet bad_pages;                // table and data pages in use that are corrupt or missing
   std::vector<ByteRepair> repairs;  // that the journal's checksums call for

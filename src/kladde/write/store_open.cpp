@@ -50,7 +50,10 @@ Result<void> sync_name(io::FileSystem& files, const std::string& path) {
 // which would look like a cut. The replay has refused the file if that page has one already.
 Result<void> drop_partial_page(io::File& file, const World& world) {
   const std::uint64_t partial_bytes = world.file_bytes % k_page_bytes;
-  return partial_bytes == 0 ? Result<void>() : file.truncate(world.file_bytes - partial_bytes);
+  if (partial_bytes == 0) {
+    return {};
+  }
+  return file.truncate(world.file_bytes - partial_bytes);
 }
 
 Result<void> load_for_writing(io::FileSystem& files, Store& store, const StoreCore::Use& use) {

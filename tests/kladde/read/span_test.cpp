@@ -137,6 +137,24 @@ TEST_F(SpanText, ASalvageRemovesOnlyATornTail) {
   EXPECT_EQ(outcome(), R"(clean "sea")");
 }
 
+TEST_F(SpanText, ACutThatLeavesTransactionsInAPartialPageIsDamage) {
+  journal(2, 4, {"00 01 73", "00 01 61"});
+  const base::Bytes whole = bytes_;
+  const std::size_t start = 4 * k_page_bytes;
+  const std::size_t end = base::as_text(whole).find_last_not_of('\0', start + k_page_bytes / 2) + 1;
+  for (const auto& [size, before, after] :
+       {std::tuple(start + 2, R"(torn torn-tail "tea")", R"(clean "tea")"),
+        std::tuple(end - 2, "damaged partial-last-page", R"(clean "sea")"),
+        std::tuple(end, "damaged partial-last-page", R"(clean "saa")")}) {
+    SCOPED_TRACE(size);
+    bytes_ = whole;
+    bytes_.resize(size);
+    EXPECT_EQ(outcome(), before);
+    EXPECT_EQ(salvage(), "changes_undone");
+    EXPECT_EQ(outcome(), after);
+  }
+}
+
 TEST_F(SpanText, ASalvageCorrectsAnyFlippedBit) {
   journal(2, 4, {"00 01 73", "00 00 01 02 00 03 8bc001 b73f4b36", "00 01 69"});
   put(6, framed_page(k_kind_data, 2, bytes_of("abc")));

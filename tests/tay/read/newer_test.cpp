@@ -169,6 +169,7 @@ TEST_F(NewerData, ASalvageRemovesOnlyAnUnfinishedWrite) {
 }
 
 TEST_F(NewerData, IsFoundBeforeAndAfterDamageAtAnyByte) {
+  const std::size_t stride = varve::test::small_run() ? 7 : 1;
   for (const auto& [at, value] : {std::pair<std::size_t, std::uint8_t>{k_record_type_at, 40},
                                   {k_record_flags_at, 1},
                                   {k_record_version_at, 2}}) {
@@ -182,7 +183,7 @@ TEST_F(NewerData, IsFoundBeforeAndAfterDamageAtAnyByte) {
     append(path, last);
     EXPECT_EQ(findings_on(path), "unknown: newer");
     EXPECT_EQ(verify(path).report.lost_records, 0U);
-    for (std::size_t offset = 0; offset < newer_end + last.size(); ++offset) {
+    for (std::size_t offset = 0; offset < newer_end + last.size(); offset += stride) {
       if (offset >= newer_begin && offset < newer_end) {
         continue;
       }

@@ -316,6 +316,17 @@ TEST(PruningOfALog, ADamagedBackupIsNoProofOfALoss) {
   EXPECT_TRUE(nights.warning.contains(".unverified is kept: it may have")) << nights.warning;
 }
 
+TEST(PruningOfAQueue, ABackupThatLacksRecordsIsUnverifiedAlthoughItIsOnlyTorn) {
+  Nights nights("tay");
+  nights.append(2);
+  const std::string good = nights.night();
+  for (const auto& [path, bytes] : nights.heads("/s/")) {
+    ASSERT_TRUE(!path.ends_with(".tay") || nights.files.set_size(path, 3));
+  }
+  EXPECT_FALSE(nights.try_night(1));
+  EXPECT_TRUE(nights.exists(good));
+}
+
 TEST(PruningOfAnArchive, TheLastIntactNoteStaysWhileTheNoteIsDamaged) {
   for (const std::string name : {"record", "record-scope", "retention", "compaction"}) {
     SCOPED_TRACE(name);

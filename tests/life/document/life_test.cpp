@@ -304,10 +304,11 @@ class DocumentLife final : public DocumentUsers {
                "changes are lost, although the exit code was 0: " + done.text());
     check_values(*value, done);
     if (readable && is_among(*readable, possible_) && !is_current) {
-      VARVE_RULE(
-          told_beforehand,
-          run.discards_newer() || was_undone(*value, *readable) || excuse_journal_loss(*value),
-          "the document was readable, and has lost changes: " + done.text());
+      VARVE_RULE(told_beforehand,
+                 run.discards_newer() || was_undone(*value, *readable) ||
+                     excuse_journal_loss(*value) ||
+                     (run.takes_unproven() && is_replaced_ && excuse("two mishaps")),
+                 "the document was readable, and has lost changes: " + done.text());
     }
     if (run.is_by("restore")) {
       VARVE_RULE(repair_works, value->payloads() == backups_.at(io::split_path(run.backup()).name),

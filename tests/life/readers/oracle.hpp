@@ -170,9 +170,15 @@ class ReaderOracle {
   }
   std::string said(const model::Continuity& how) const { return reader_ + " said: " + how.text(); }
 
+  // A restore has undone the reader's last record, or the loss of that record.
   bool went_back() const {
-    return numbering_ == store_.log.numbering && last_ != 0 &&
-           std::ranges::count(store_.log.records, last_, &LifeRecord::id) == 0;
+    if (numbering_ != store_.log.numbering || last_ == 0) {
+      return false;
+    }
+    const auto last = std::ranges::find(store_.log.records, last_, &LifeRecord::id);
+    return last == store_.log.records.end() ||
+           (restores_at_lost_end_ && restores_at_lost_end_ != store_.done("restore") &&
+            last->fate == Fate::present);
   }
 
   static std::string segment_of(const LifeRecord& record) {
@@ -214,6 +220,10 @@ class ReaderOracle {
         last_segment_ =
             store_.is_sparse() && record.fate == Fate::present ? segment_of(record) : "";
       }
+    }
+    restores_at_lost_end_.reset();
+    if (!store_.is_sparse() && store_.present_lines().empty()) {
+      restores_at_lost_end_ = store_.done("restore");
     }
     restores_at_sealed_end_.reset();
     if (const std::size_t end = store_.format.descriptor().log.sparse ? store_.sealed_end() : 0;
@@ -316,6 +326,7 @@ class ReaderOracle {
   std::uint64_t last_delivered_number_ = 0;
   std::string last_segment_;                   // of record `last_`, in a sparse archive
   std::optional<int> restores_at_sealed_end_;  // so far, if it stopped at the end of a segment
+  std::optional<int> restores_at_lost_end_;    // so far, if the log then had no record left
 };
 
 class LifeServer;

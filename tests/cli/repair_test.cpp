@@ -159,6 +159,7 @@ TEST_F(Repair, APartOfAStoreIsNotReplaced) {
   refuses("varve salvage a/vectors_data.bin --replace", 64, "part of the store a;");
   refuses("varve salvage link/vectors_data.bin/ --replace", 64, "part of the store");
   refuses("varve repair a/vectors_data.bin --restore copy --yes", 64, "part of the store a;");
+  refuses("varve restore copy -o a/vectors_data.bin", 64, "part of the store a;");
   refuses("cd j; varve salvage seg_0000000000.jss --replace", 64, "part of the store");
 }
 

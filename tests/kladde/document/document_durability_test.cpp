@@ -290,7 +290,10 @@ TEST_F(DocumentDurability, DamageToALongHeaderGivesTheSavedValueOrARefusal) {
       damaged[header + bit / 8] ^= std::byte{1} << bit % 8;
       EXPECT_TRUE(expect_saved_or_refused(damaged, saved)) << bit;
     }
-    for (const std::size_t sector : {0U, 1U}) {
+    // The last sector has the count. Without it, only a later change's sync marker shows the
+    // damage.
+    const std::size_t last_sector = (length - 1) / k_lost_bytes;
+    for (std::size_t sector = 0; sector < last_sector + (closes ? 0 : 1); ++sector) {
       base::Bytes damaged = bytes();
       std::fill_n(&damaged[header + sector * k_lost_bytes], k_lost_bytes, std::byte{0});
       EXPECT_TRUE(expect_saved_or_refused(damaged, saved)) << sector;

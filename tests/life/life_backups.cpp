@@ -9,6 +9,7 @@
 #include "base/bytes.hpp"
 #include "model/descriptor.hpp"
 #include "model/entries.hpp"
+#include "tests/life/exceptions.hpp"
 #include "tests/support.hpp"
 #include "varve/store.hpp"
 
@@ -95,8 +96,14 @@ void LifeBackups::note_apparent_loss(const std::string& limit) {
 }
 
 bool LifeBackups::precedes_loss(const std::string& backup) const {
-  return before_loss_.contains(backup) ||
-         (limit_of_.contains(backup) && life_.excuse(limit_of_.at(backup)));
+  if (before_loss_.contains(backup) || !limit_of_.contains(backup)) {
+    return before_loss_.contains(backup);
+  }
+  const std::string& name = limit_of_.at(backup);
+  if (name.starts_with(k_known_failure_prefix)) {
+    return life_.meet_known_failure(name.substr(k_known_failure_prefix.size()));
+  }
+  return life_.excuse(name);
 }
 
 std::optional<Damage> LifeBackups::watch(const std::string& path,

@@ -8,6 +8,7 @@
 #include "io/disk_reserve.hpp"
 #include "kladde/codec/codec.hpp"
 #include "tests/life/document/earlier_writer.hpp"
+#include "tests/life/exceptions.hpp"
 #include "tests/life/life_backups.hpp"
 #include "varve/kladde_document.hpp"
 
@@ -115,6 +116,9 @@ class DocumentUsers : public ProductLife {
     if (is_damaged() && !is_replaced_ && has_repeated_a_flush()) {
       note("repeated a flush");
       nightly_->note_apparent_loss("repeated flush");
+    }
+    if (is_damaged() && opened && is_one_epoch_behind_its_backup()) {
+      nightly_->note_apparent_loss(std::string(k_known_failure_prefix) + "lost twin header");
     }
     if (!existed && disk.identity_of(k_shop)) {
       note_outcome("created");
@@ -249,6 +253,11 @@ class DocumentUsers : public ProductLife {
     const std::vector<std::string> all = nightly_->verified();
     return !all.empty() && epoch_at(all.back() + k_shop) == epoch_at(k_shop) &&
            header_at(all.back() + k_shop) != header_at(k_shop);
+  }
+  bool is_one_epoch_behind_its_backup() {
+    const std::vector<std::string> all = nightly_->verified();
+    return !all.empty() && epoch_at(all.back() + k_shop) == epoch_at(k_shop) + 1 &&
+           !has_journal(all.back() + k_shop);
   }
   // Whether the file has the header of the last backup, but none of that backup's journal.
   bool lacks_journal_of_backup() {

@@ -287,7 +287,7 @@ class QueueLife final : public FaultyQueue {
       note_outcome("interrupted repair");
       free_disk();
       // A power failure also takes what a failed server had not synced, which changes the plan.
-      const Printed again = varve(command);
+      const Printed again = skip_unreadable_if_advised(command, varve(command));
       const bool is_repeated =
           command[0] == "salvage" && !text_at(again.json(), "detail.original").empty();
       return is_repeated ? Announcement(json_at(again.json(), "detail.consequences")) : told;
@@ -298,14 +298,17 @@ class QueueLife final : public FaultyQueue {
       free_disk();
       done = varve(command);
     }
-    // A dry run does not read the files that a salvage only copies.
-    if (done.exit_code == 74 && done.advised("salvage", {"--skip-unreadable"})) {
-      Printed::Command skipping = command;
-      skipping.emplace_back("--skip-unreadable");
-      note_outcome("salvage --skip-unreadable");
-      done = varve(skipping);
+    return check_done(skip_unreadable_if_advised(command, done), told);
+  }
+
+  // A dry run does not read the files that a salvage only copies.
+  Printed skip_unreadable_if_advised(Printed::Command command, const Printed& done) {
+    if (done.exit_code != 74 || !done.advised("salvage", {"--skip-unreadable"})) {
+      return done;
     }
-    return check_done(done, told);
+    command.emplace_back("--skip-unreadable");
+    note_outcome("salvage --skip-unreadable");
+    return varve(command);
   }
 
   static Announcement check_done(const Printed& done, const Announcement& told) {
@@ -493,8 +496,10 @@ class QueueLife final : public FaultyQueue {
                  code != "jobs_run_again" || runs_again || !how.empty() || job.executions != 0 ||
                      job.is_unsure || has_unseen_starts_ || is_restored,
                  why("is as it was"));
+      // The model learns the time of a start only at its next check, which a crash can prevent.
+      const bool has_just_started = job.executions != 0 && job.attempted_at == tay::k_nil;
       job.may_work = job.may_work || runs_again || code.ends_with("run_again") ||
-                     (job.is_unsure && !code.empty());
+                     ((job.is_unsure || has_just_started) && !code.empty());
       // A job that is named may also have lost a RetryLater, after which it had not started again.
       if (!code.empty() || !how.empty() || runs_again || job.is_unsure || is_restored) {
         take_over(job, stored);

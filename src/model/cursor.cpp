@@ -17,6 +17,7 @@
 #include "model/descriptor.hpp"
 #include "model/extra_columns.hpp"
 #include "model/resumable_sink.hpp"
+#include "model/whole_log_option.hpp"
 
 namespace varve::model {
 
@@ -148,6 +149,35 @@ Result<bool> has_moved_back(const Cursor& cursor, const LogExtent& extent, const
   FindingList ignored(0);  // the reader has passed these records
   VARVE_TRY(view.scan(request, finder, ignored));
   return finder.found && finder.found->fingerprint == cursor.fingerprint;
+}
+
+// Whether a record of another time has the cursor's number. The view of a typed table omits it if
+// it is of another type, so that the cursor's record would pass for a compacted one.
+Result<bool> is_number_taken(const Cursor& cursor, const LogExtent& extent, const Format& format,
+                             StoreView& view, ScanRequest request) {
+  class TimeFinder final : public BatchSink {
+   public:
+    TimeFinder(const Format& of, const LogExtent& within) : format_(of), extent_(within) {}
+    Result<bool> consume(Batch batch) override {
+      if (batch.rows != 0) {
+        time_us = CursorMaker(format_, *batch.schema).after(batch, 0, 0, extent_).time_us;
+      }
+      return !time_us;
+    }
+    std::optional<std::int64_t> time_us;
+
+   private:
+    const Format& format_;
+    const LogExtent& extent_;
+  };
+  if (!cursor.fingerprint || !cursor.time_us) {
+    return false;
+  }
+  request.options[k_whole_log_option] = "1";
+  TimeFinder finder(format, extent);
+  FindingList ignored(0);  // the search for the record has met the same
+  VARVE_TRY(view.scan(request, finder, ignored));
+  return finder.time_us && finder.time_us != cursor.time_us;
 }
 
 // The answer for a cursor whose record is absent, or is another one.
@@ -399,6 +429,10 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
       VARVE_ASSIGN(const bool has_moved, has_moved_back(cursor, extent, maker, view, request));
       if (has_moved) {
         return without_record(Answer::went_back, last, "has another number", extent, view);
+      }
+      VARVE_ASSIGN(const bool is_taken, is_number_taken(cursor, extent, format, view, request));
+      if (is_taken) {
+        return without_record(Answer::went_back, last, "has changed", extent, view);
       }
     }
   }

@@ -17,6 +17,7 @@
 #include "model/make_finding.hpp"
 #include "model/snapshot.hpp"
 #include "model/typed_tables.hpp"
+#include "model/whole_log_option.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/complete_scan.hpp"
 #include "store/continued_scan.hpp"
@@ -82,7 +83,9 @@ class FollowedTable final : public model::ForwardingView {
   Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
                            FindingSink& findings) override {
     ScanRequest own = request;
-    own.options = followed_.options;
+    if (!request.options.contains(model::k_whole_log_option)) {
+      own.options = followed_.options;
+    }
     return inner().scan(own, sink, findings);
   }
 

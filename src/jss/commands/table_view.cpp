@@ -33,6 +33,7 @@
 #include "model/option_values.hpp"
 #include "model/table_names.hpp"
 #include "model/table_options.hpp"
+#include "model/whole_log_option.hpp"
 
 namespace varve::jss {
 
@@ -156,6 +157,9 @@ class TableView final : public ColumnView,
 
   Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
                            FindingSink& findings) override {
+    if (request.options.contains(model::k_whole_log_option)) {
+      return inner().scan(request, sink, findings);
+    }
     VARVE_ASSIGN(ScanRequest log, log_request(request));
     if (request.options.contains(k_source_rows_option)) {
       return inner().scan(log, sink, findings);
